@@ -9,18 +9,10 @@ import (
 	"slices"
 
 	"ottla/log/producer"
+	"ottla/log/sabotage"
 	"ottla/log/segment"
 	"ottla/protocol"
 )
-
-// ReadCommitted is Fetch for a consumer with isolation.level=read_committed, whose limit is the last stable offset.
-// It also lists the transactions that were aborted and have records in the range, by first offset.
-func (l *Log) ReadCommitted(from, limit protocol.Offset, maxBytes int, atLeastOne bool, out *Range) (aborted []protocol.AbortedTransaction, err error) {
-	var found ReadResult
-	err = l.Fetch(ReadOptions{From: from, MaxBytes: maxBytes, AtLeastOne: atLeastOne, Isolation: 1}, limit, &found)
-	*out = found.Range
-	return found.Aborted, err
-}
 
 // runCommitted executes q and lists the aborted transactions of its range.
 func (q *logReader) runCommitted(out *Range) (aborted []protocol.AbortedTransaction, err error) {
@@ -41,7 +33,7 @@ func (q *logReader) runCommitted(out *Range) (aborted []protocol.AbortedTransact
 		out.Source.Release()
 		*out = Range{}
 		if bad != nil && isCorruptIndex(err) && try < maxReadAttempts {
-			err = l.relearnAborted(bad)
+			err = txnIndexes{l}.repair(bad)
 		}
 		if err != nil && (try >= maxReadAttempts || !gone(err)) {
 			return nil, storageError(err)
@@ -59,14 +51,14 @@ func (q *logReader) listAborted(
 		q.prefetched = q.prefetch(r)
 	}
 	if q.prefetched == nil { // otherwise the scan would wait for the disk, and the caller reads again
-		if bad, err := q.log.confirmAborted(segs, span, q.limit); err != nil {
+		if bad, err := (txnIndexes{q.log}).confirm(segs, span, q.limit); err != nil {
 			return nil, bad, err
 		}
 	}
 	var check func(*segment.Segment) error
 	if q.checked {
-		// Doubting the absence of every later index would mean reading the rest of the log.
-		check = func(s *segment.Segment) error { return q.log.checkAborted(s, s == q.segment) }
+		// Checking the absence of every later index would mean reading the rest of the log.
+		check = func(s *segment.Segment) error { return txnIndexes{q.log}.check(s, s == q.segment) }
 	}
 	return abortedIn(segs, q.from, r.Next, check)
 }
@@ -85,19 +77,19 @@ func (l *Log) AbortedBetween(from, to protocol.Offset) ([]segment.Aborted, error
 			return nil, l.start.notLocal(from, end)
 		}
 		var all []segment.Aborted
-		bad, err := l.confirmAborted(*segs, offsetSpan{from, to}, to) // a marker may lie in a later segment
+		bad, err := txnIndexes{l}.confirm(*segs, offsetSpan{from, to}, to) // a marker may lie in a later segment
 		if err == nil {
-			check := func(s *segment.Segment) error { return l.checkAborted(s, s.Base() < to) }
+			check := func(s *segment.Segment) error { return txnIndexes{l}.check(s, s.Base() < to) }
 			all, bad, err = abortedIn(*segs, from, to, check)
 		}
 		if err == nil {
-			err = l.confirmBelowCorruption(*segs, offsetSpan{from, to}, all)
+			err = txnIndexes{l}.confirmBelowCorruption(*segs, offsetSpan{from, to}, all)
 		}
 		if err == nil && l.segments.Load() == segs {
 			return all, nil
 		}
 		if bad != nil && isCorruptIndex(err) && try < maxReadAttempts {
-			err = l.relearnAborted(bad)
+			err = txnIndexes{l}.repair(bad)
 		}
 		if err != nil && (try >= maxReadAttempts || !gone(err)) {
 			return nil, storageError(err)
@@ -105,8 +97,7 @@ func (l *Log) AbortedBetween(from, to protocol.Offset) ([]segment.Aborted, error
 	}
 }
 
-// isCorruptIndex tells whether err is about a transaction index, which can be learnt from the batches. Somebody may
-// have removed it.
+// isCorruptIndex reports whether err is about a corrupt or missing transaction index, which the batches can restore.
 func isCorruptIndex(err error) bool {
 	return errors.Is(err, segment.ErrAborted) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, fs.ErrNotExist)
 }
@@ -139,33 +130,39 @@ func abortedIn(
 	return out, nil, nil
 }
 
-// checkAborted makes sure that s lists the transactions that its markers have aborted, and no others.
+// txnIndexes checks, rebuilds, syncs and removes a log's .txnindex files, which list its aborted transactions.
+type txnIndexes struct {
+	log *Log
+}
+
+// check makes sure that s lists the transactions that its markers have aborted, and no others.
 // The first call for a segment with an index file reads the segment's batches. With checkAbsence, so does
 // the first call for a segment that was loaded without one and has not been compacted to its end.
-func (l *Log) checkAborted(s *segment.Segment, checkAbsence bool) error {
-	if l.trimmedCorruptionEnd(s) > 0 {
-		return nil // the index knows more than a replay would, unless confirmAborted finds it wrong
+func (x txnIndexes) check(s *segment.Segment, checkAbsence bool) error {
+	if x.trimmedCorruptionEnd(s) > 0 {
+		return nil // the index knows more than a replay would, unless confirm finds it wrong
 	}
-	return l.deriveAborted(s, checkAbsence)
+	return x.derive(s, checkAbsence)
 }
 
 // trimmedCorruptionEnd returns the end of the last corrupt range of s that lies below the local start, or 0. The
 // operator has given up those records, and a replay can only begin after them.
-func (l *Log) trimmedCorruptionEnd(s *segment.Segment) (end protocol.Offset) {
-	for _, bad := range l.corruption.ranges() {
-		if bad.Base == s.Base() && bad.To <= l.start.local() {
+func (x txnIndexes) trimmedCorruptionEnd(s *segment.Segment) (end protocol.Offset) {
+	for _, bad := range x.log.corruption.ranges() {
+		if bad.Base == s.Base() && bad.To <= x.log.start.local() {
 			end = bad.To
 		}
 	}
 	return end
 }
 
-// deriveAborted is checkAborted, also for a segment with corrupt records that were trimmed.
-func (l *Log) deriveAborted(s *segment.Segment, checkAbsence bool) error {
-	checkAbsence = checkAbsence && !l.whollyCleaned(s)
+// derive is check, also for a segment with corrupt records that were trimmed.
+func (x txnIndexes) derive(s *segment.Segment, checkAbsence bool) error {
+	l := x.log
+	checkAbsence = checkAbsence && !x.whollyCleaned(s)
 	right, differs, err := s.CheckAborted(checkAbsence, func() ([]segment.Aborted, error) {
 		l.lockIO()
-		replay, err := l.prepareAbortedReplay(s)
+		replay, err := x.prepareReplay(s)
 		l.unlockIO() // flushes go on while the batches are read
 		if err != nil {
 			return nil, err
@@ -181,14 +178,15 @@ func (l *Log) deriveAborted(s *segment.Segment, checkAbsence bool) error {
 	if l.Err() == nil && l.has(s) {
 		// Compaction removes aborted batches, so an intact index can differ from what the rest implies.
 		if l.cleaning.offset.Load() == neverCleaned {
-			l.warnOfAbortedIndex(s)
+			x.warnCorrupt(s)
 		}
 		s.ReplaceAborted(right)
 	}
 	return nil
 }
 
-func (l *Log) whollyCleaned(s *segment.Segment) bool {
+func (x txnIndexes) whollyCleaned(s *segment.Segment) bool {
+	l := x.log
 	segs := *l.segments.Load()
 	next := segmentAt(segs, s.Base()) + 1
 	if next < len(segs) {
@@ -197,26 +195,27 @@ func (l *Log) whollyCleaned(s *segment.Segment) bool {
 	return l.end.Load() <= l.cleaning.offset.Load()
 }
 
-func (l *Log) warnOfAbortedIndex(s *segment.Segment) {
-	l.dir().logger().Warn("transaction index is corrupt; rebuilding it from the log",
-		slog.String("partition", l.tp.String()), slog.Int64("base_offset", int64(s.Base())))
+func (x txnIndexes) warnCorrupt(s *segment.Segment) {
+	x.log.dir().logger().Warn("transaction index is corrupt; rebuilding it from the log",
+		slog.String("partition", x.log.tp.String()), slog.Int64("base_offset", int64(s.Base())))
 }
 
-// relearnAborted rebuilds a transaction index that cannot be read.
-func (l *Log) relearnAborted(s *segment.Segment) error {
+// repair rebuilds a transaction index that cannot be read.
+func (x txnIndexes) repair(s *segment.Segment) error {
+	l := x.log
 	l.lockIO()
 	defer l.unlockIO()
 	if !l.has(s) {
 		return nil // it was replaced: the caller looks at its successor
 	}
-	err := l.rebuildAborted(s)
+	err := x.rebuild(s)
 	return l.corruption.corruptIn(l.corruption.segmentOf(err), err)
 }
 
-// rebuildAborted is relearnAborted for a caller that holds Log.ioLock, and handles a segment.CorruptionError.
-func (l *Log) rebuildAborted(s *segment.Segment) error {
-	l.warnOfAbortedIndex(s)
-	replay, err := l.prepareAbortedReplay(s)
+// rebuild is repair for a caller that holds Log.ioLock, and handles a segment.CorruptionError.
+func (x txnIndexes) rebuild(s *segment.Segment) error {
+	x.warnCorrupt(s)
+	replay, err := x.prepareReplay(s)
 	if err != nil {
 		return err
 	}
@@ -227,9 +226,10 @@ func (l *Log) rebuildAborted(s *segment.Segment) error {
 	return err
 }
 
-// prepareAbortedReplay loads the last producer snapshot before s, for which the caller holds Log.ioLock. It
+// prepareReplay loads the last producer snapshot before s, for which the caller holds Log.ioLock. It
 // returns a function that derives the transaction index of s from the batches since.
-func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborted, error), error) {
+func (x txnIndexes) prepareReplay(s *segment.Segment) (func() ([]segment.Aborted, error), error) {
+	l := x.log
 	l.mu.Lock()
 	segs, end := *l.segments.Load(), protocol.Offset(l.end.Load())
 	truncating := l.appending.paused
@@ -241,7 +241,7 @@ func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborte
 	if i+1 < len(segs) {
 		end = segs[i+1].Base()
 	}
-	snapshots, err := l.snapshotOffsets()
+	snapshots, err := snapshotFiles{l}.offsets()
 	if err != nil {
 		return nil, err
 	}
@@ -249,9 +249,9 @@ func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborte
 		state  producer.State
 		learnt abortedList
 	)
-	from := l.trimmedCorruptionEnd(s) // a transaction that is open there begins with its next batch
+	from := x.trimmedCorruptionEnd(s) // a transaction that is open there begins with its next batch
 	if from == 0 {
-		if from, err = l.stateBefore(snapshots, segs, s.Base(), &state); err != nil {
+		if from, err = (snapshotFiles{l}).stateBefore(snapshots, segs, s.Base(), &state); err != nil {
 			return nil, err
 		}
 	}
@@ -273,23 +273,81 @@ type abortedList []segment.Aborted
 
 func (l *abortedList) AddAborted(a segment.Aborted) { *l = append(*l, a) }
 
-// stateBefore loads the newest producer snapshot that is not past offset, and returns its offset. Without
-// one it returns the base offset of the first segment.
-func (l *Log) stateBefore(
-	snapshots []protocol.Offset, segs []*segment.Segment, offset protocol.Offset, state *producer.State,
-) (protocol.Offset, error) {
-	*state = producer.State{}
-	for _, at := range slices.Backward(snapshots) {
-		if at > offset {
-			continue
+// sync makes the indexes durable. That must precede a producer snapshot, because no replay reads the markers before it.
+func (x txnIndexes) sync() error {
+	l := x.log
+	if sabotage.On(sabotage.LoseAborted) {
+		return nil
+	}
+	names := false
+	for _, s := range *l.segments.Load() {
+		created, err := s.SyncAborted()
+		if err != nil {
+			return err
 		}
-		found, err := l.loadSnapshot(at, state)
-		if found && at < segs[0].Base() {
-			state.Decided(segs[0].Base()) // retention may have deleted the markers of its open transactions
+		names = names || created || s.HasAborted() // an append or a failed flush may have created the file
+	}
+	if names {
+		return l.dir().fs.SyncDir(l.path()) // one name may survive a crash without the other
+	}
+	return nil
+}
+
+// truncate removes the transactions whose markers are at offset or later, and returns offset. If an index is corrupt,
+// it returns that segment's base offset, from which a replay must rebuild it.
+func (x txnIndexes) truncate(segs []*segment.Segment, offset protocol.Offset) (from protocol.Offset, err error) {
+	for i := max(0, segmentAt(segs, offset)); i < len(segs); i++ {
+		err := segs[i].CutAborted(offset)
+		if isCorruptIndex(err) {
+			x.log.dir().logger().Warn("transaction index is corrupt; rebuilding it from the log",
+				slog.String("partition", x.log.tp.String()), slog.Int64("base_offset", int64(segs[i].Base())),
+				slog.Any("error", err))
+			return segs[i].Base(), nil
 		}
-		if found || err != nil {
-			return at, err
+		if err != nil {
+			return 0, err
 		}
 	}
-	return segs[0].Base(), nil
+	return offset, nil
+}
+
+// truncateForReplay prepares the indexes for a replay that begins at from, with state. If one is corrupt, the replay
+// must begin before its segment. It returns where the replay begins, and loads the state there.
+func (x txnIndexes) truncateForReplay(
+	segs []*segment.Segment, snapshots []protocol.Offset, from, end protocol.Offset, state *producer.State,
+) (protocol.Offset, error) {
+	if x.log.status.loaded.Load() {
+		// After a truncation what the indexes say of the rest is right, and readers go by it meanwhile.
+		_, err := x.truncate(segs, end)
+		return from, err
+	}
+	for {
+		begin, err := x.truncate(segs, from)
+		if err != nil || begin == from {
+			return from, err
+		}
+		if from, err = (snapshotFiles{x.log}).stateBefore(snapshots, segs, begin, state); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// remove deletes the transaction indexes of segments that were deleted.
+func (x txnIndexes) remove(segs []*segment.Segment) error {
+	l := x.log
+	segs = slices.DeleteFunc(slices.Clone(segs), func(s *segment.Segment) bool { return !s.HasAbortedFile() })
+	if len(segs) == 0 {
+		return nil
+	}
+	if err := l.syncDir(); err != nil {
+		return err
+	}
+	for _, s := range segs {
+		renamed, err := s.DeleteAborted()
+		if err != nil {
+			return err
+		}
+		l.dir().removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
+	}
+	return nil
 }

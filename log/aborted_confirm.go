@@ -55,12 +55,13 @@ func (u *unconfirmedOffsets) remove(s offsetSpan) {
 	u.spans.Store(&left)
 }
 
-// confirmAborted repairs the transaction indexes if they would make a reader of span keep an aborted record or
+// confirm repairs the transaction indexes if they would make a reader of span keep an aborted record or
 // drop a committed one. limit is at most the last stable offset. bad is nil unless the error is that of a
 // segment's index.
-func (l *Log) confirmAborted(
+func (x txnIndexes) confirm(
 	segs []*segment.Segment, span offsetSpan, limit protocol.Offset,
 ) (bad *segment.Segment, err error) {
+	l := x.log
 	if !l.transactions.unconfirmed.overlaps(span) {
 		return nil, nil
 	}
@@ -74,7 +75,10 @@ func (l *Log) confirmAborted(
 	}
 	if err != nil {
 		// The indexes are all that is left of the markers that cannot be read.
-		l.reportFailedScan(max(span.from, scan.reached))
+		at := max(span.from, scan.reached)
+		if _, known := l.corruption.ranges().limit(at, at+1); known == nil {
+			l.MarkSuspect(at)
+		}
 	}
 	if err != nil || scan.awaited > 0 {
 		scan.span.to = max(span.to, min(scan.reached, limit)) // another scan would get no further
@@ -87,7 +91,7 @@ func (l *Log) confirmAborted(
 		listed, bad, err = abortedIn(segs, listed[0].First, scanned, nil)
 	}
 	if err == nil && !(agrees && searchable(listed)) {
-		check := func(s *segment.Segment) error { return l.deriveAborted(s, s.Base() < scanned) }
+		check := func(s *segment.Segment) error { return x.derive(s, s.Base() < scanned) }
 		_, bad, err = abortedIn(segs, span.from, scanned, check)
 	}
 	if err == nil && l.onlyRolledSince(segs) {
@@ -99,7 +103,8 @@ func (l *Log) confirmAborted(
 // confirmBelowCorruption checks listed, the aborted transactions of span, if span begins before corrupt records
 // that lie below the local start. An index that is rebuilt after those records lacks the entries before them, and
 // no file says whether that has happened. So the markers must prove listed, without a corrupt batch in between.
-func (l *Log) confirmBelowCorruption(segs []*segment.Segment, span offsetSpan, listed []segment.Aborted) error {
+func (x txnIndexes) confirmBelowCorruption(segs []*segment.Segment, span offsetSpan, listed []segment.Aborted) error {
+	l := x.log
 	for _, bad := range l.corruption.ranges() {
 		if bad.To <= span.from || bad.To > l.start.local() {
 			continue
@@ -128,13 +133,6 @@ func (l *Log) onlyRolledSince(segs []*segment.Segment) bool {
 	}
 	kept := segs[max(0, slices.Index(segs, now[0])):]
 	return len(kept) > 0 && len(kept) <= len(now) && slices.Equal(kept, now[:len(kept)])
-}
-
-// reportFailedScan has the scrubber check the batch at offset, which a scan could not read.
-func (l *Log) reportFailedScan(offset protocol.Offset) {
-	if _, known := l.corruption.ranges().limit(offset, offset+1); known == nil {
-		l.MarkSuspect(offset)
-	}
 }
 
 // markerScan reads how the transactions that have records in span have ended. If that takes it past span, it

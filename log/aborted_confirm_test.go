@@ -261,7 +261,7 @@ func TestARollDuringAScanDoesNotDiscardIt(t *testing.T) {
 	noError(t, l.ensureLoaded())
 	before := *l.segments.Load()
 	mustAppend(t, l, records(nowMs(), strings.Repeat("x", 1000)), 0)
-	_, err := l.confirmAborted(before, offsetSpan{0, 53}, 53)
+	_, err := txnIndexes{l}.confirm(before, offsetSpan{0, 53}, 53)
 	if err != nil || len(l.Bases()) == len(before) || l.transactions.unconfirmed.overlaps(offsetSpan{0, 53}) {
 		t.Errorf("segments at %v, unconfirmed %v: %v", l.Bases(), *l.transactions.unconfirmed.spans.Load(), err)
 	}

@@ -15,7 +15,7 @@ func TestATransactionIndexThatWasCreatedEarlierGetsADurableName(t *testing.T) {
 	if _, err := l.active().SyncAborted(); err != nil { // as in a flush that fails after it
 		t.Fatal(err)
 	}
-	if err := l.syncAborted(); err != nil {
+	if err := (txnIndexes{l}).sync(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := mem.CrashClone(nil, 0).Stat(path.Join(l.path(), segment.Name(0, segment.TxnIndexSuffix))); err != nil {

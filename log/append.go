@@ -70,7 +70,7 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	}
 	var h batch.Header
 	now := nowMs()
-	records, err := l.prepare(records, &h, o, c, now, info)
+	records, err := validator{l, c}.prepare(records, &h, o, now, info)
 	if err != nil {
 		if o.Checker != nil && mayBeStored(err, &h, info) {
 			return l.answerRefused(err, &h, o, info)
@@ -87,26 +87,33 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	return nil
 }
 
+// validator checks a batch against the topic's configuration. It takes no lock, and does not change the log.
+type validator struct {
+	log    *Log
+	config *Config
+}
+
 // prepare does the work that needs no lock. It validates the batch, and recompresses or timestamps it if the topic's
 // configuration says so. It returns the batch to write.
-func (l *Log) prepare(records []byte, h *batch.Header, o AppendOptions, c *Config, now int64,
-	info *AppendInfo,
+func (v validator) prepare(
+	records []byte, h *batch.Header, o AppendOptions, now int64, info *AppendInfo,
 ) ([]byte, error) {
+	c := v.config
 	switch o.Origin {
 	case Internal:
-		return records, l.checkInternal(records, h)
+		return records, v.checkInternal(records, h)
 	case Pointer:
-		return records, pointers{l}.prepare(records, h, c, now, info)
+		return records, pointers{v.log}.prepare(records, h, c, now, info)
 	}
 	records, err := batch.Single(records, h)
 	if err != nil {
 		info.LogStartOffset = protocol.NoOffset // Kafka refuses this before it looks at the partition
 		return nil, err
 	}
-	if err := l.checkSize(h, c); err != nil {
+	if err := v.checkSize(h); err != nil {
 		return nil, err
 	}
-	if err := l.validate(records, h, o.Checker, c, now, info); err != nil {
+	if err := v.validate(records, h, o.Checker, now, info); err != nil {
 		return nil, err
 	}
 	if c.Recompress && c.Codec != h.Attributes.Codec() {
@@ -116,7 +123,7 @@ func (l *Log) prepare(records []byte, h *batch.Header, o AppendOptions, c *Confi
 		if err := batch.ParseHeader(records, h); err != nil {
 			return nil, err
 		}
-		if err := l.checkSize(h, c); err != nil {
+		if err := v.checkSize(h); err != nil {
 			return nil, err
 		}
 	}
@@ -127,40 +134,41 @@ func (l *Log) prepare(records []byte, h *batch.Header, o AppendOptions, c *Confi
 	return records, nil
 }
 
-func (l *Log) checkInternal(records []byte, h *batch.Header) error {
+func (v validator) checkInternal(records []byte, h *batch.Header) error {
 	if err := batch.ParseHeader(records, h); err != nil {
 		return err
 	}
 	if h.Size() != len(records) || !batch.CheckCRC(records) {
-		return protocol.Errorf(kerr.CorruptMessage, "internal append to %s is not exactly one valid record batch", l.tp)
+		return protocol.Errorf(kerr.CorruptMessage, "internal append to %s is not exactly one valid record batch",
+			v.log.tp)
 	}
 	if h.Attributes.Pointer() {
-		return pointers{l}.foreign()
+		return pointers{v.log}.foreign()
 	}
 	return nil
 }
 
-func (l *Log) checkSize(h *batch.Header, c *Config) error {
+func (v validator) checkSize(h *batch.Header) error {
+	c := v.config
 	switch {
 	case h.Size() > c.MaxMessageBytes:
 		return protocol.Errorf(kerr.MessageTooLarge, "the record batch size in the append to %s is %d bytes which "+
-			"exceeds the maximum configured value of %d", l.tp, h.Size(), c.MaxMessageBytes)
+			"exceeds the maximum configured value of %d", v.log.tp, h.Size(), c.MaxMessageBytes)
 	case int64(h.Size()) > c.SegmentBytes:
 		return protocol.Errorf(kerr.RecordListTooLarge, "message batch size is %d bytes in append to partition %s, "+
-			"which exceeds the maximum configured segment size of %d", h.Size(), l.tp, c.SegmentBytes)
+			"which exceeds the maximum configured segment size of %d", h.Size(), v.log.tp, c.SegmentBytes)
 	}
 	return nil
 }
 
 // validate checks the batch before anything is written.
-func (l *Log) validate(records []byte, h *batch.Header, checker batch.Checker, c *Config, now int64,
-	info *AppendInfo,
-) error {
+func (v validator) validate(records []byte, h *batch.Header, checker batch.Checker, now int64, info *AppendInfo) error {
+	c := v.config
 	// Half of what the node can decompress in one piece, unless the topic takes larger batches anyway.
 	largest := min(int64(c.MaxMessageBytes), batch.MaxDecompressed)
 	limit := int(max(mem.Share(16, batch.MaxDecompressed), mem.Share(8, largest)))
 	err := batch.Validate(records, h, batch.ValidateOptions{
-		Partition: l.tp, KeysRequired: c.Compact, Now: now, Timestamps: c.Timestamps, MaxDecompressed: limit,
+		Partition: v.log.tp, KeysRequired: c.Compact, Now: now, Timestamps: c.Timestamps, MaxDecompressed: limit,
 		MaxRecordBytes: c.MaxRecordBytes, TrustHeader: c.TrustHeader && !c.Recompress, Checker: checker,
 	})
 	if err == nil {
@@ -168,7 +176,8 @@ func (l *Log) validate(records []byte, h *batch.Header, checker batch.Checker, c
 	}
 	if limit < batch.MaxDecompressed && errors.Is(err, kerr.MessageTooLarge) {
 		return protocol.Errorf(kerr.MessageTooLarge, "the record batch for %s decompresses to more than the broker's "+
-			"memory limit allows (at most %d bytes); send smaller batches, or give the broker more memory", l.tp, limit)
+			"memory limit allows (at most %d bytes); send smaller batches, or give the broker more memory",
+			v.log.tp, limit)
 	}
 	var rejected *batch.RecordErrors
 	if errors.As(err, &rejected) {
@@ -217,19 +226,10 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 	base := protocol.Offset(l.end.Load())
 	batch.Place(records, base, o.Epoch)
 	h.BaseOffset, h.LeaderEpoch = base, o.Epoch
-	active, err := l.segmentFor(int64(len(records)), h, c, now, now)
+	active, err := l.writeBatches(records, h, arrivalAt(now, h.MaxTimestamp), o, c, now)
 	if err != nil {
 		return err
 	}
-	arrival := arrivalAt(now, h.MaxTimestamp)
-	if err := l.markArrivals(h.MaxTimestamp, arrival); err != nil {
-		return err
-	}
-	if err := l.write(active, records, o, now); err != nil {
-		return err
-	}
-	l.arrivals.add(h.NextOffset(), arrival, *l.segments.Load(), now)
-	l.noteLateness(arrival)
 	l.publishBatch(active, h, records, c, now)
 	if m := o.marker; m != nil {
 		l.producers.MarkerWritten(m.ProducerID, m.ProducerEpoch, m.Version)
@@ -289,6 +289,26 @@ func (l *Log) checkWritable(epoch protocol.LeaderEpoch) error {
 			epoch, l.tp, l.epochs.latest())
 	}
 	return nil
+}
+
+// writeBatches rolls the log if necessary, writes records and notes their arrival. It returns their segment. span has
+// the offsets and the largest timestamp of all the batches. The caller holds mu, and publishes each batch.
+func (l *Log) writeBatches(
+	records []byte, span *batch.Header, arrival Arrival, o AppendOptions, c *Config, now int64,
+) (*segment.Segment, error) {
+	active, err := l.segmentFor(int64(len(records)), span, c, arrival.FirstMs, now)
+	if err != nil {
+		return nil, err
+	}
+	if err := (arrivalFile{l}).mark(span.MaxTimestamp, arrival); err != nil {
+		return nil, err
+	}
+	if err := l.write(active, records, o, now); err != nil {
+		return nil, err
+	}
+	l.arrivals.add(span.NextOffset(), arrival, *l.segments.Load(), now)
+	arrivalFile{l}.noteLateness(arrival)
+	return active, nil
 }
 
 // write puts whole batches at the end of the active segment. Records that are acknowledged only after their flush may

@@ -130,20 +130,11 @@ func (l *Log) writeRun(r *replicaRun, o AppendOptions, c *Config, now int64) (sk
 			l.tp, delta)
 	}
 	span := r.first
-	span.LastOffsetDelta = int32(delta)
-	arrival := r.arrival(o.Arrival, c, now)
-	active, err := l.segmentFor(int64(len(r.batches)), &span, c, arrival.FirstMs, now)
+	span.LastOffsetDelta, span.MaxTimestamp = int32(delta), r.newestMs
+	active, err := l.writeBatches(r.batches, &span, r.arrival(o.Arrival, c, now), o, c, now)
 	if err != nil {
 		return false, err
 	}
-	if err := l.markArrivals(r.newestMs, arrival); err != nil {
-		return false, err
-	}
-	if err := l.write(active, r.batches, o, now); err != nil {
-		return false, err
-	}
-	l.arrivals.add(r.last.NextOffset(), arrival, *l.segments.Load(), now)
-	l.noteLateness(arrival)
 	var h batch.Header
 	for rest := r.batches; len(rest) > 0; rest = rest[h.Size():] {
 		if err := batch.ParseHeader(rest, &h); err != nil {

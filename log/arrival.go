@@ -89,10 +89,10 @@ type arrivals struct {
 	mu      sync.Mutex
 	spans   []arrivalSpan // ascending by end
 	unsaved bool
-	hasFile bool // guarded by Log.mu alone; see Log.markArrivals
+	hasFile bool // guarded by Log.mu alone; see arrivalFile.mark
 	// savedLateMs is the largest LateMs that the file has or is about to get. Log.mu guards it.
 	savedLateMs int64
-	isUrgent    atomic.Bool // see Log.noteLateness
+	isUrgent    atomic.Bool // see arrivalFile.noteLateness
 }
 
 // after returns the index of the first span that ends after an offset.

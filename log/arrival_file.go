@@ -16,7 +16,8 @@ import (
 
 // loadArrivals reads the file, and estimates the arrival of the records after it. The epochs must be
 // loaded. The caller holds Log.ioLock.
-func (l *Log) loadArrivals(segs []*segment.Segment, end protocol.Offset, c *Config) error {
+func (ld loader) loadArrivals(segs []*segment.Segment, end protocol.Offset) error {
+	l := ld.log
 	stored, err := checkpoint.ReadArrivals(l.dir().fs, l.path(), l.id)
 	if err != nil && isTransient(err) { // after any other error, the estimates do
 		return err
@@ -47,7 +48,7 @@ func (l *Log) loadArrivals(segs []*segment.Segment, end protocol.Offset, c *Conf
 		if next <= covered {
 			continue
 		}
-		a, err := l.estimateArrival(s, i+1 == len(segs), c)
+		a, err := ld.estimateArrival(s, i+1 == len(segs))
 		if err != nil {
 			return err
 		}
@@ -58,15 +59,16 @@ func (l *Log) loadArrivals(segs []*segment.Segment, end protocol.Offset, c *Conf
 		spans, isAhead = append(spans, arrivalSpan{next, a}), isAhead || a.LastMs > nowMs()
 	}
 	l.arrivals.reset(spans, n < len(stored) || n < len(spans))
-	if isAhead { // before markArrivals can make the next load distrust these timestamps
-		l.saveArrivals()
+	if isAhead { // before arrivalFile.mark can make the next load distrust these timestamps
+		arrivalFile{l}.save()
 	}
 	return nil
 }
 
 // estimateArrival goes by the last write of a segment, or by its largest timestamp if that is later.
 // A timestamp ahead of the clock counts only for records of Kafka or of a release that went by timestamps.
-func (l *Log) estimateArrival(s *segment.Segment, active bool, c *Config) (Arrival, error) {
+func (ld loader) estimateArrival(s *segment.Segment, active bool) (Arrival, error) {
+	l := ld.log
 	a := Arrival{FirstMs: s.ModifiedMs(), LastMs: s.ModifiedMs()}
 	if active && l.dir().suspected(l.tp) { // fdatasync does not promise the file's time
 		a.LastMs = max(a.LastMs, nowMs())
@@ -83,7 +85,7 @@ func (l *Log) estimateArrival(s *segment.Segment, active bool, c *Config) (Arriv
 		l.corruption.suspectIn(err) // it must stop neither the load nor retention
 		return a, nil
 	}
-	if l.arrivals.hasFile && !c.TrustsTimestamps {
+	if l.arrivals.hasFile && !ld.config.TrustsTimestamps {
 		newest = min(newest, nowMs())
 	}
 	if a.LastMs = max(a.LastMs, newest); first >= 0 {
@@ -95,18 +97,24 @@ func (l *Log) estimateArrival(s *segment.Segment, active bool, c *Config) (Arriv
 // slowClockMs is more than a busy producer's batches are late.
 const slowClockMs = 5000
 
+// arrivalFile keeps a log's ottla-arrivals up to date.
+type arrivalFile struct {
+	log *Log
+}
+
 // noteLateness has the file saved soon if a batch is much later than all that it knows of. A load after a crash would
-// otherwise trust the timestamps of a slow clock. The caller holds mu.
-func (l *Log) noteLateness(a Arrival) {
-	if t := &l.arrivals; a.LateMs > max(slowClockMs, 2*t.savedLateMs) && l.tp != metadataLog {
+// otherwise trust the timestamps of a slow clock. The caller holds Log.mu.
+func (af arrivalFile) noteLateness(a Arrival) {
+	if t := &af.log.arrivals; a.LateMs > max(slowClockMs, 2*t.savedLateMs) && af.log.tp != metadataLog {
 		t.savedLateMs = a.LateMs
 		t.isUrgent.Store(true)
 	}
 }
 
-// markArrivals creates an empty file before the log gets its first timestamp from the future, which a
-// load after a crash would otherwise trust. The next flush makes the name durable. The caller holds mu.
-func (l *Log) markArrivals(timestamp int64, a Arrival) error {
+// mark creates an empty file before the log gets its first timestamp from the future, which a
+// load after a crash would otherwise trust. The next flush makes the name durable. The caller holds Log.mu.
+func (af arrivalFile) mark(timestamp int64, a Arrival) error {
+	l := af.log
 	if l.arrivals.hasFile || timestamp-arrivalStepMs <= a.LastMs || timestamp < 0 || l.tp == metadataLog {
 		return nil
 	}
@@ -121,21 +129,23 @@ func (l *Log) markArrivals(timestamp int64, a Arrival) error {
 	return nil
 }
 
-// hasUnsavedArrivals reports whether saveArrivals has something to write.
-func (l *Log) hasUnsavedArrivals() bool {
+// isOutdated reports whether save has something to write.
+func (af arrivalFile) isOutdated() bool {
+	l := af.log
 	l.arrivals.mu.Lock()
 	defer l.arrivals.mu.Unlock()
 	return l.arrivals.unsaved && l.active() != nil && l.tp != metadataLog
 }
 
-// saveArrivals replaces the file if it is outdated. After an error, the next call tries again. The
+// save replaces the file if it is outdated. After an error, the next call tries again. The
 // caller holds Log.ioLock.
-func (l *Log) saveArrivals() {
+func (af arrivalFile) save() {
+	l := af.log
 	l.arrivals.isUrgent.Store(false)
-	if l.Err() != nil || !l.hasUnsavedArrivals() {
+	if l.Err() != nil || !af.isOutdated() {
 		return
 	}
-	draft, needsSync := l.draftArrivals(l.path())
+	draft, needsSync := af.draft(l.path())
 	var err error
 	if needsSync {
 		if err = draft.Install(l.dir().fs); err == nil {
@@ -156,9 +166,10 @@ func (l *Log) saveArrivals() {
 	}
 }
 
-// draftArrivals returns the file for a partition directory, and whether it has what no estimate could replace: a time
+// draft returns the file for a partition directory, and whether it has what no estimate could replace: a time
 // ahead of the clock, or the lateness of a slow one.
-func (l *Log) draftArrivals(dir string) (_ checkpoint.Draft, needsSync bool) {
+func (af arrivalFile) draft(dir string) (_ checkpoint.Draft, needsSync bool) {
+	l := af.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t, now := &l.arrivals, nowMs()

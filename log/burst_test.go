@@ -325,7 +325,7 @@ func TestRedoLogAcknowledgesBeforeOtherLogsAreSynced(t *testing.T) {
 func TestNewPartitionsOwnCheckpointEntryIsNotRewritten(t *testing.T) {
 	r := newBurstRig(t, 2)
 	r.appendToAll()
-	if err := r.logs[0].checkpointNow(); err != nil {
+	if err := r.logs[0].dir().checkpointNow(); err != nil {
 		t.Fatal(err)
 	}
 	writes := r.count(vfs.OpCreate, "offset-checkpoint")

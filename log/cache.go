@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/log/segment"
 	"ottla/log/vfs"
@@ -83,10 +84,7 @@ func (l *Log) bypassesCache(c *Config, size int, now int64) bool {
 	if read || l.dir().disk.constrained.Load() || !within(s.busyMs, now, busyWindowMs) {
 		return false
 	}
-	select {
-	case policy.used <- struct{}{}:
-	default:
-	}
+	async.Signal(policy.used)
 	return true
 }
 

@@ -32,7 +32,7 @@ func TestWhatNobodyReadsLeavesThePageCache(t *testing.T) {
 			s := openStore(t, vfs.OS{}, t.TempDir())
 			defer s.Close()
 			l := openLog(t, s, DefaultConfig(), NopObserver{})
-			for b := records(nowMs(), strings.Repeat("x", 500_000)); l.size() < 3*cachedTail; mustFlush(t, l) {
+			for b := records(nowMs(), strings.Repeat("x", 500_000)); l.LoadedSize() < 3*cachedTail; mustFlush(t, l) {
 				batch.Place(b, l.LogEndOffset(), 0)
 				if err := l.Append(b, c.as, &AppendInfo{}); err != nil {
 					t.Fatal(err)
@@ -43,7 +43,7 @@ func TestWhatNobodyReadsLeavesThePageCache(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer f.Close()
-			old, new := vfs.Cached(f, 0), vfs.Cached(f, l.size()-cachedTail)
+			old, new := vfs.Cached(f, 0), vfs.Cached(f, l.LoadedSize()-cachedTail)
 			if old != c.old || new != c.new {
 				t.Errorf("old records are cached: %v, new ones: %v", old, new)
 			}

@@ -121,12 +121,12 @@ func TestLogsThatAreReadAgainKeepThePageCache(t *testing.T) {
 func TestTheTailServesLiveConsumersAndALaggingOneBringsThePageCacheBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, m := openMeasuredLog(t, vfs.NewMem(), "d")
-		for l.size() < 2*maxTailBytes {
+		for l.LoadedSize() < 2*maxTailBytes {
 			want := appendAwaited(t, l, 500_000, false)
 			commit(t, l)
 			got, fromMemory := readOne(t, l, l.LogEndOffset()-1)
-			if !bytes.Equal(got, want) || !fromMemory && l.size() > 2*busyBytes {
-				t.Fatalf("at %d bytes a live consumer reads %d of %d; from memory: %v", l.size(), len(got), len(want), fromMemory)
+			if !bytes.Equal(got, want) || !fromMemory && l.LoadedSize() > 2*busyBytes {
+				t.Fatalf("at %d bytes a live consumer reads %d of %d; from memory: %v", l.LoadedSize(), len(got), len(want), fromMemory)
 			}
 		}
 		if !writesDirectly(t, l, m) {

@@ -21,34 +21,47 @@ type cleanStats struct {
 	passes int
 }
 
-// clean removes the records of d that later ones stand for, in as many passes as the keys' map needs. What a pass has finished stays, also if a later one fails.
-func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pace) (stats cleanStats, err error) {
+// compaction is the cleaner's work on one log: choosing its dirty segments (cleanable.go), copying the records that
+// stay, and swapping the copies in. What outlasts it is in Log.cleaning.
+type compaction struct {
+	log    *Log
+	config *Config
+}
+
+// clean removes the records of d that later ones supersede, in as many passes as the offset map needs. The result of a
+// pass stays, also if a later one fails.
+func (job compaction) clean(
+	ctx context.Context, d dirty, budget int64, pace *compact.Pace,
+) (stats cleanStats, err error) {
+	l := job.log
 	if err := l.noteCleaning(); err != nil {
 		return stats, err
 	}
 	if err := l.corruption.ranges().among(d.segs); err != nil {
 		return stats, err
 	}
-	if err := l.Flush(); err != nil { // a marker that a power cut may take must not have decided yet about records that lie before it
-		return stats, l.cleanFailed(err)
+	// The cleaning relies on transaction markers, so a power loss must not take them.
+	if err := l.Flush(); err != nil {
+		return stats, cleanError(err)
 	}
 	if err := l.allowGaps(d.end); err != nil {
 		return stats, err
 	}
 	stable := l.observer.LastStable()
-	c := l.config.Load()
+	job.config = l.config.Load() // it may have changed during the flush
+	c := job.config
 	o := compact.Options{
 		Now: nowMs(), DeleteRetention: c.DeleteRetentionMs, MaxDecompressed: batch.MaxDecompressed, Pace: pace,
 	}
 	o.End, o.Load = d.end, (&scanLoader{disk: l.dir().disk}).Load
 	// A replica that lags may have a value or an open transaction, and must still get the tombstone or the marker.
 	// If none lags now, all have the records below d.end, which was committed earlier.
-	o.IgnoreHorizons, o.KeptEnd = l.observer.UnderReplicated(), l.keptEnd(c)
+	o.IgnoreHorizons, o.KeptEnd = l.observer.UnderReplicated(), job.keptEnd()
 	if c.Copied() {
 		last := d.segs[len(d.segs)-1]
 		newest, err := last.Newest()
 		if err != nil {
-			return stats, l.cleanFailed(err)
+			return stats, cleanError(err)
 		}
 		o.HorizonLag = c.HorizonLagMs(min(newest, last.ModifiedMs()), o.Now)
 	}
@@ -56,19 +69,19 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	o.Producers = l.producers.Last(stable)
 	l.mu.Unlock()
 	segs := slices.Clone(d.segs)
-	check := func(s *segment.Segment) error { return l.checkAborted(s, true) }
+	check := func(s *segment.Segment) error { return txnIndexes{l}.check(s, true) }
 	for from := d.from; from < d.end || stats.passes == 0; { // a pass without new records removes tombstones
 		var bad *segment.Segment
 		if o.Aborted, bad, err = abortedIn(*l.segments.Load(), segs[0].Base(), d.end, check); isCorruptIndex(err) {
-			err = errors.Join(err, l.relearnAborted(bad)) // for the next attempt
+			err = errors.Join(err, txnIndexes{l}.repair(bad)) // for the next attempt
 		}
 		if err != nil {
-			return stats, l.cleanFailed(err)
+			return stats, cleanError(err)
 		}
 		m := compact.NewOffsetMap(budget)
 		covered, full, err := compact.Build(ctx, m, segs[max(0, segmentAt(segs, from)):], from, d.end, o)
 		if err != nil {
-			return stats, l.cleanFailed(err)
+			return stats, cleanError(err)
 		}
 		if !full {
 			covered = d.end
@@ -79,12 +92,12 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 				m.Bytes(), from)
 		}
 		pass := compact.NewPass(m, covered, o)
-		segs, err = l.pass(ctx, pass, segs, covered, d.end, c)
+		segs, err = job.pass(ctx, pass, segs, covered, d.end)
 		stats.add(&pass.Stats)
 		if err != nil {
-			return stats, l.cleanFailed(err)
+			return stats, cleanError(err)
 		}
-		if err := l.noteCleaned(segs, covered); err != nil {
+		if err := job.noteCleaned(segs, covered); err != nil {
 			return stats, err
 		}
 		from = covered
@@ -99,29 +112,31 @@ func (s *cleanStats) add(p *compact.Stats) {
 	s.Kept, s.Dropped, s.Keyless = p.Kept, s.Dropped+p.Dropped, s.Keyless+p.Keyless
 }
 
-// cleanFailed tells a segment that went away from one that cannot be read.
-func (l *Log) cleanFailed(err error) error {
+// cleanError tells a segment that has left the log from one that cannot be read.
+func cleanError(err error) error {
 	if gone(err) || errors.Is(err, ErrClosed) {
 		return fmt.Errorf("%w: %w", errCleaningOvertaken, err)
 	}
 	return err
 }
 
-// pass copies the segments that begin below covered, group by group, and returns the row as it is then. Older groups are in place before newer ones: a tombstone is never gone before what
-// it stands for.
-func (l *Log) pass(ctx context.Context, p *compact.Pass, segs []*segment.Segment, covered, end protocol.Offset, c *Config) ([]*segment.Segment, error) {
+// pass copies the segments that begin below covered, group by group, and returns segs with the replacements. It swaps
+// older groups first, so that a tombstone never goes before the value that it deletes.
+func (job compaction) pass(
+	ctx context.Context, p *compact.Pass, segs []*segment.Segment, covered, end protocol.Offset,
+) ([]*segment.Segment, error) {
 	n := segmentAt(segs, covered-1) + 1
 	if n < len(segs) {
 		end = segs[n].Base()
 	}
-	groups := compact.Groups(segs[:n], end, l.dir().space.segmentBytes(c.SegmentBytes))
+	groups := compact.Groups(segs[:n], end, job.log.dir().space.segmentBytes(job.config.SegmentBytes))
 	var out []*segment.Segment
 	for i, group := range groups {
 		next := end
 		if i+1 < len(groups) {
 			next = groups[i+1][0].Base()
 		}
-		row, err := l.cleanGroup(ctx, p, group, next, c)
+		row, err := job.cleanGroup(ctx, p, group, next)
 		if err != nil {
 			return nil, err
 		}
@@ -130,10 +145,13 @@ func (l *Log) pass(ctx context.Context, p *compact.Pass, segs []*segment.Segment
 	return append(out, segs[n:]...), nil
 }
 
-// cleanGroup puts what stays of a group, which ends before end, in its place, and returns what is there then: the group itself, if nothing would change. The caller holds Log.ioLock for the changes of names
-// alone: flushes go on while the records are copied.
-func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.Segment, end protocol.Offset, c *Config) ([]*segment.Segment, error) {
-	draft, err := l.draft(group, c)
+// cleanGroup replaces a group, which ends at end, by a copy of the records that stay. It returns the copy, or the group
+// if nothing has changed. It takes Log.ioLock only for the swap, so flushes go on during the copy.
+func (job compaction) cleanGroup(
+	ctx context.Context, p *compact.Pass, group []*segment.Segment, end protocol.Offset,
+) ([]*segment.Segment, error) {
+	l := job.log
+	draft, err := job.newDraft(group)
 	if err != nil {
 		return nil, err
 	}
@@ -154,12 +172,12 @@ func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.
 	case l.Err() != nil:
 		draft.Abandon() // the directory may be another's
 		return nil, errCleaningOvertaken
-	case err != nil, !changed, !l.holds(group):
+	case err != nil, !changed, !l.hasClosed(group):
 		if err == nil && changed {
 			err = errCleaningOvertaken
 		}
 		discarded := draft.Discard()
-		l.cleanBroke(errors.Join(draft.Err(), discarded))
+		l.dir().failUnlessTransient(errors.Join(draft.Err(), discarded))
 		return group, errors.Join(err, discarded)
 	}
 	if err := l.leaveRedo(); err != nil {
@@ -171,44 +189,30 @@ func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.
 		if committed && isTransient(err) {
 			l.fail(err) // only a load can finish the swap
 		}
-		l.cleanBroke(err)
+		l.dir().failUnlessTransient(err)
 		return nil, err
 	}
-	l.replace(group, next)
-	l.dir().removeLater(c.FileDeleteDelayMs, renamed...)
+	job.replace(group, next)
+	l.dir().removeLater(job.config.FileDeleteDelayMs, renamed...)
 	return []*segment.Segment{next}, nil
 }
 
-// cleanBroke takes the directory offline if err is of a file and does not pass: a write or a sync that fails is not tried again.
-func (l *Log) cleanBroke(err error) {
-	if err != nil && !isTransient(err) && l.dir().err() == nil {
-		l.dir().fail(err)
-	}
-}
-
-// draft makes the file for a group.
-func (l *Log) draft(group []*segment.Segment, c *Config) (*segment.Draft, error) {
+// newDraft creates the file for a group's copy.
+func (job compaction) newDraft(group []*segment.Segment) (*segment.Draft, error) {
+	l := job.log
 	l.lockIO()
 	defer l.unlockIO()
-	if l.Err() != nil || !l.holds(group) || l.config.Load().Tiering.Enabled {
+	if l.Err() != nil || !l.hasClosed(group) || l.config.Load().Tiering.Enabled {
 		return nil, errCleaningOvertaken
 	}
-	d, err := segment.NewDraft(l.dir().files, l.path(), group[0].Base(), c.IndexIntervalBytes)
-	if err != nil {
-		l.cleanBroke(err)
-	}
+	d, err := segment.NewDraft(l.dir().files, l.path(), group[0].Base(), job.config.IndexIntervalBytes)
+	l.dir().failUnlessTransient(err)
 	return d, err
 }
 
-// holds tells whether the group is a part of the log, and not its end. The caller holds Log.ioLock.
-func (l *Log) holds(group []*segment.Segment) bool {
-	segs := *l.segments.Load()
-	at := slices.Index(segs, group[0])
-	return at >= 0 && at+len(group) < len(segs) && slices.Equal(segs[at:at+len(group)], group)
-}
-
-// replace publishes next in the place of group, which is closed: its readers keep what they have pinned.
-func (l *Log) replace(group []*segment.Segment, next *segment.Segment) {
+// replace publishes next in the place of group, and closes those segments. Readers keep what they have pinned.
+func (job compaction) replace(group []*segment.Segment, next *segment.Segment) {
+	l := job.log
 	l.mu.Lock()
 	segs := *l.segments.Load()
 	at := slices.Index(segs, group[0])
@@ -221,10 +225,11 @@ func (l *Log) replace(group []*segment.Segment, next *segment.Segment) {
 }
 
 // noteCleaned notes that a pass over segs, which are still the log's first, has covered the records below covered.
-func (l *Log) noteCleaned(segs []*segment.Segment, covered protocol.Offset) error {
+func (job compaction) noteCleaned(segs []*segment.Segment, covered protocol.Offset) error {
+	l := job.log
 	l.lockIO()
 	defer l.unlockIO()
-	if l.Err() != nil || !l.holds(segs) {
+	if l.Err() != nil || !l.hasClosed(segs) {
 		return errCleaningOvertaken
 	}
 	l.cleaning.offset.Store(int64(covered))

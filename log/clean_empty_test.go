@@ -107,7 +107,7 @@ func TestGapsBetweenSegmentsSurviveRepeatedCrashes(t *testing.T) {
 		if got := readAll(t, l, 0, l.LogEndOffset(), 1000); !slices.Equal(got, want) {
 			t.Fatalf("crash %d: the log holds %v, want %v", crash, got, want)
 		}
-		if err := l.checkpointNow(); err != nil { // before a flush has synced the recovered indexes
+		if err := l.dir().checkpointNow(); err != nil { // before a flush has synced the recovered indexes
 			t.Fatal(err)
 		}
 	}
@@ -176,7 +176,7 @@ func TestFollowerKeepsTheRecordsAfterAVeryWideGap(t *testing.T) {
 			if got := readAll(t, l, 0, l.LogEndOffset(), 1000); len(got) != len(offsets) {
 				t.Fatalf("crash %d: the log holds %v, want batches at %v", crash, got, offsets)
 			}
-			if err := l.checkpointNow(); err != nil {
+			if err := l.dir().checkpointNow(); err != nil {
 				t.Fatal(err)
 			}
 		}

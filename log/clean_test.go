@@ -148,7 +148,7 @@ func TestCleaningKeepsTheLastSequence(t *testing.T) {
 	mustAppend(t, l, b.Build(nil), 0)
 	fill(t, l, 30, 2)
 	cleanNow(t, s)
-	if err := l.dropAllSnapshots(); err != nil {
+	if err := (snapshotFiles{l}).removeAll(); err != nil {
 		t.Fatal(err)
 	}
 	if err := fsys.SyncDir(l.path()); err != nil {
@@ -251,16 +251,16 @@ func TestLagsBoundCleaning(t *testing.T) {
 		s := openStore(t, vfs.NewMem())
 		l := openLog(t, s, c, NopObserver{})
 		fill(t, l, 20, 2)
-		d, err := l.cleanable(&c, nowMs())
+		d, err := compaction{l, &c}.cleanable(nowMs())
 		if err != nil || len(d.segs) != 0 {
 			t.Fatalf("%+v, %v: records younger than min.compaction.lag.ms", d, err)
 		}
 		time.Sleep(11 * time.Second)
-		if d, err = l.cleanable(&c, nowMs()); err != nil || len(d.segs) == 0 || d.worthwhile(&c) {
+		if d, err = (compaction{l, &c}).cleanable(nowMs()); err != nil || len(d.segs) == 0 || d.worthwhile(&c) {
 			t.Fatalf("%+v, %v: not dirtier than the ratio, not overdue", d, err)
 		}
 		time.Sleep(50 * time.Second)
-		if d, err = l.cleanable(&c, nowMs()); err != nil || !d.worthwhile(&c) {
+		if d, err = (compaction{l, &c}).cleanable(nowMs()); err != nil || !d.worthwhile(&c) {
 			t.Fatalf("%+v, %v: max.compaction.lag.ms is over", d, err)
 		}
 	})
@@ -343,9 +343,9 @@ func TestCleaningIsCutShort(t *testing.T) {
 			ended := make(chan error)
 			go func() {
 				c := l.Config()
-				d, err := l.cleanable(&c, nowMs())
+				d, err := compaction{l, &c}.cleanable(nowMs())
 				if err == nil {
-					_, err = l.clean(ctx, d, 1<<20, s.pace)
+					_, err = compaction{log: l}.clean(ctx, d, 1<<20, s.pace)
 				}
 				ended <- err
 			}()
@@ -447,11 +447,11 @@ func TestTombstonesOutliveAFullKeyMap(t *testing.T) {
 	mustAppend(t, l, b.Build(nil), 0)
 	fill(t, l, 200, 1)
 	for _, want := range []int32{keys - 1, 0} {
-		d, err := l.cleanable(&c, nowMs())
+		d, err := compaction{l, &c}.cleanable(nowMs())
 		noError(t, err)
-		_, err = l.clean(t.Context(), d, 4000, s.pace)
+		_, err = compaction{log: l}.clean(t.Context(), d, 4000, s.pace)
 		noError(t, err)
-		h, _, err := l.batchAt(0)
+		h, _, err := loader{log: l}.batchAt(0)
 		if left := h.Count; err != nil || (h.BaseOffset == 0) != (want > 0) || want > 0 && left != want {
 			t.Fatalf("the first batch is at offset %d and has %d records (%v), want %d tombstones",
 				h.BaseOffset, left, err, want)

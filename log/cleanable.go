@@ -22,16 +22,20 @@ func (d *dirty) worthwhile(c *Config) bool {
 	return d.firstNew < len(d.segs) && (d.overdue || d.ratio > c.MinCleanableRatio)
 }
 
-// cleanable looks what of the log is dirty. A log that was not used since the start is left alone, unless the last run has left it dirty: nothing was appended to it.
-func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
-	if !c.cleanedLocally() || l.Err() != nil || !l.status.loaded.Load() && (!l.leftDirty(c) || l.ensureLoaded() != nil) {
+// cleanable finds the dirty part of the log. It loads a log only if the last run has left it dirty.
+func (job compaction) cleanable(now int64) (d dirty, err error) {
+	l, c := job.log, job.config
+	if !c.cleanedLocally() || l.Err() != nil {
+		return d, nil
+	}
+	if !l.status.loaded.Load() && (!job.leftDirty() || l.ensureLoaded() != nil) {
 		return d, nil
 	}
 	segs := *l.segments.Load()
 	if len(segs) < 2 {
 		return d, nil
 	}
-	limit := c.CompactionLimit(min(l.settled(), l.HeldFrom()))
+	limit := c.CompactionLimit(min(job.stableEnd(), l.HeldFrom()))
 	if l.CleaningPaused() { // checked after the limit, which may have risen since the pause began
 		return d, nil
 	}
@@ -51,7 +55,7 @@ func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
 	if err != nil {
 		return dirty{}, err
 	}
-	n = l.fresh(segs[:d.firstNew+ordinary], d.firstNew, c, now)
+	n = job.oldEnough(segs[:d.firstNew+ordinary], d.firstNew, now)
 	d.segs, d.end = segs[:n], segs[n].Base()
 	if d.firstNew >= n {
 		return d, nil
@@ -70,8 +74,10 @@ func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
 	return d, nil
 }
 
-// leftDirty tells whether a log that is not loaded may be worth a cleaning, by the names and sizes of its files. It looks once: they do not change before somebody uses the log. What goes wrong is met by who does.
-func (l *Log) leftDirty(c *Config) bool {
+// leftDirty reports whether a log that is not loaded may be worth a cleaning, by the names and sizes of its files. It
+// looks only once, because they do not change before the load. It leaves errors to that load.
+func (job compaction) leftDirty() bool {
+	l := job.log
 	if l.cleaning.inspected {
 		return false
 	}
@@ -97,11 +103,13 @@ func (l *Log) leftDirty(c *Config) bool {
 			size = info.Size()
 		}
 	}
+	c := job.config
 	return news > 0 && (c.MaxCompactionLagMs < math.MaxInt64 || float64(news) > c.MinCleanableRatio*float64(all))
 }
 
-// settled is an offset below which nothing changes any more but by cleaning: it is on disk, committed as far as the observer knows, and no open transaction lies below.
-func (l *Log) settled() protocol.Offset {
+// stableEnd returns an offset below which the records are durable and committed, and in no open transaction.
+func (job compaction) stableEnd() protocol.Offset {
+	l := job.log
 	limit := l.recoveryPoint()
 	l.mu.Lock()
 	open := l.producers.FirstOpen()
@@ -112,10 +120,11 @@ func (l *Log) settled() protocol.Offset {
 	return min(limit, l.observer.LastStable())
 }
 
-// fresh is how many of the segments may be cleaned under min.compaction.lag.ms: those before the first that has a newer record.
-func (l *Log) fresh(segs []*segment.Segment, firstNew int, c *Config, now int64) int {
-	for i := firstNew; i < len(segs) && c.MinCompactionLagMs > 0; i++ {
-		if l.arrivalOf(segs[i]).LastMs > now-c.MinCompactionLagMs {
+// oldEnough counts the segments that may be cleaned under min.compaction.lag.ms: those before the first with a newer
+// record.
+func (job compaction) oldEnough(segs []*segment.Segment, firstNew int, now int64) int {
+	for i := firstNew; i < len(segs) && job.config.MinCompactionLagMs > 0; i++ {
+		if job.log.arrivalOf(segs[i]).LastMs > now-job.config.MinCompactionLagMs {
 			return i
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"math"
 
 	"ottla/log/checkpoint"
 	"ottla/protocol"
@@ -62,9 +61,10 @@ func (c *checkpoints) writeCleaned() error {
 	return nil
 }
 
-// loadCleaned takes over what the table says of a log that has been loaded. What it says of a directory that nothing
-// vouches for is of a deleted topic of the same name; what it says of records that the log has lost is of no use.
-func (l *Log) loadCleaned() {
+// loadCleaned takes the log's cleaned offset from the checkpoint. The entry of a partition that is not in the manifest
+// belongs to a deleted topic of the same name. One beyond the log end is about lost records.
+func (ld loader) loadCleaned() {
+	l := ld.log
 	d := l.dir()
 	d.mu.Lock()
 	o, ok := d.checkpoints.cleanerOffsets[l.tp]
@@ -91,7 +91,7 @@ func (l *Log) noteCleaning() error {
 	if !l.cleaning.offset.CompareAndSwap(neverCleaned, 0) {
 		return nil
 	}
-	err := l.checkpointNow()
+	err := l.dir().checkpointNow()
 	if err != nil {
 		l.cleaning.offset.Store(neverCleaned) // to be tried again
 	}
@@ -109,7 +109,7 @@ func (l *Log) allowGaps(end protocol.Offset) error {
 		return known && point >= end
 	}
 	if l.Err() == nil && !checkpointed() {
-		if err := l.checkpointNow(); err != nil {
+		if err := l.dir().checkpointNow(); err != nil {
 			return err
 		}
 	}
@@ -129,17 +129,6 @@ func (l *Log) keepGap(base protocol.Offset) error {
 		return storageError(err)
 	}
 	return nil
-}
-
-// gapless is the offset from which on every segment begins where the one before it ends: past what was durable and what was cleaned. It is out of reach if no checkpoint tells.
-func (l *Log) gapless() protocol.Offset {
-	point, known := l.dir().checkpoints.recoveryPoint(l.tp)
-	if !known {
-		return math.MaxInt64
-	}
-	l.dir().mu.Lock()
-	defer l.dir().mu.Unlock()
-	return max(point, l.dir().checkpoints.cleanerOffsets[l.tp])
 }
 
 // contiguous tells whether the log's offsets have no gaps.

@@ -109,8 +109,9 @@ func (c *cleaner) dirtiest() (best *Log, most dirty) {
 			continue
 		}
 		config := l.config.Load()
-		rollErr := l.rollForCleaning(config, now.UnixMilli())
-		d, err := l.cleanable(config, now.UnixMilli())
+		job := compaction{l, config}
+		rollErr := job.rollIfDue(now.UnixMilli())
+		d, err := job.cleanable(now.UnixMilli())
 		if err := errors.Join(rollErr, err); err != nil {
 			c.failed(l, err)
 			continue
@@ -145,7 +146,7 @@ func (c *cleaner) compacted() []*Log {
 
 func (c *cleaner) clean(ctx context.Context, l *Log, d dirty) (_ cleanStats, ok bool) {
 	began := time.Now()
-	stats, err := l.clean(ctx, d, c.store.cleaning.Load().Buffer, c.store.pace)
+	stats, err := compaction{log: l}.clean(ctx, d, c.store.cleaning.Load().Buffer, c.store.pace)
 	c.store.metrics.cleaned(stats)
 	if err != nil {
 		if ctx.Err() == nil {

@@ -52,19 +52,19 @@ func (d *directory) close() error {
 			continue
 		}
 		delete(unknown, l.tp)
-		if l.active() != nil && !l.untouched() {
+		if l.active() != nil && !(sealer{l}).isUnchanged() {
 			changed = append(changed, l)
 		}
 	}
 	work := make([]flush, len(changed))
 	for i, l := range changed {
-		if err := l.collectLast(&work[i], len(changed) > d.fullSeals); err != nil {
+		if err := (sealer{l}).beginLastFlush(&work[i], len(changed) > d.fullSeals); err != nil {
 			return err
 		}
 	}
 	for _, l := range changed {
 		if len(changed) <= d.fullSeals { // otherwise the next load goes by the segments' last writes
-			l.saveArrivals()
+			arrivalFile{l}.save()
 		}
 	}
 	for tp := range unknown {
@@ -108,7 +108,7 @@ func (d *directory) closeLogs(logs map[protocol.TopicPartition]*Log, work []flus
 	return err
 }
 
-// finishLast notes that the work of collectLast is durable.
+// finishLast notes that the work of sealer.beginLastFlush is durable.
 func (w *flush) finishLast() {
 	w.log.mu.Lock()
 	defer w.log.mu.Unlock()
@@ -116,16 +116,23 @@ func (w *flush) finishLast() {
 	w.log.pending = pendingFlush{}
 }
 
-// untouched tells whether the log is as a clean stop has left it.
-func (l *Log) untouched() bool {
+// sealer prepares the last flush of a log, before a clean shutdown or a rename. Its caller holds Log.ioLock.
+type sealer struct {
+	log *Log
+}
+
+// isUnchanged tells whether the log is as a clean stop has left it.
+func (sl sealer) isUnchanged() bool {
+	l := sl.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.appending.unchanged && !l.pending.newFiles && !l.pending.newDirectory && !l.epochs.changed && !slices.ContainsFunc(*l.segments.Load(), (*segment.Segment).Unsaved)
 }
 
-// collectLast seals the log and notes in w the work of its last flush. The caller holds Log.ioLock.
-func (l *Log) collectLast(w *flush, mayOmit bool) error {
-	if err := l.seal(mayOmit); err != nil {
+// beginLastFlush seals the log and notes in w the work of its last flush. The caller holds Log.ioLock.
+func (sl sealer) beginLastFlush(w *flush, mayOmit bool) error {
+	l := sl.log
+	if err := sl.seal(mayOmit); err != nil {
 		return err
 	}
 	l.beginFlush(w)
@@ -138,7 +145,8 @@ func (l *Log) collectLast(w *flush, mayOmit bool) error {
 
 // seal ends writing, and queues the indexes and the producer snapshot for the last flush. With
 // mayOmit it leaves out those of the active segment if the next load does not need them.
-func (l *Log) seal(mayOmit bool) error {
+func (sl sealer) seal(mayOmit bool) error {
+	l := sl.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	active := l.active()
@@ -156,8 +164,8 @@ func (l *Log) seal(mayOmit bool) error {
 	switch {
 	case mayOmit && l.appending.unchanged && !active.Unsaved():
 		return nil // the files of the previous shutdown are still current
-	case mayOmit && l.cheapToRebuild(active):
-		return l.removeIndexes(active)
+	case mayOmit && sl.cheapToRebuild(active):
+		return sl.removeIndexes(active)
 	}
 	if !slices.Contains(l.pending.sealed, active) {
 		l.pending.sealed = append(l.pending.sealed, active)
@@ -167,16 +175,17 @@ func (l *Log) seal(mayOmit bool) error {
 }
 
 // cheapToRebuild tells whether the next load can restore the indexes and the producer state from a
-// small active segment alone. A .txnindex file is kept in step with a snapshot. The caller holds mu.
-func (l *Log) cheapToRebuild(active *segment.Segment) bool {
-	return active.Size() <= maxRebuildBytes && l.snapshots.bytesSince <= active.Size() &&
-		!active.HasAborted() && len(l.corruption.ranges()) == 0
+// small active segment alone. A .txnindex file is kept in step with a snapshot. The caller holds Log.mu.
+func (sl sealer) cheapToRebuild(active *segment.Segment) bool {
+	return active.Size() <= maxRebuildBytes && sl.log.snapshots.bytesSince <= active.Size() &&
+		!active.HasAborted() && len(sl.log.corruption.ranges()) == 0
 }
 
 // removeIndexes removes outdated index files of the active segment. After a clean shutdown a load
 // rebuilds missing indexes but trusts those that exist, so the last flush must make a removal
-// durable. The caller holds mu.
-func (l *Log) removeIndexes(active *segment.Segment) error {
+// durable. The caller holds Log.mu.
+func (sl sealer) removeIndexes(active *segment.Segment) error {
+	l := sl.log
 	for _, suffix := range []string{segment.IndexSuffix, segment.TimeIndexSuffix} {
 		err := l.dir().fs.Remove(path.Join(l.path(), segment.Name(active.Base(), suffix)))
 		if gone(err) {

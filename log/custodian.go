@@ -43,11 +43,11 @@ func (l *Log) released(to protocol.Offset) protocol.Offset {
 	return l.SegmentBefore(allowed + 1) // only whole segments free any space
 }
 
-// releasedSegments shortens old, the oldest segments, to those that the custodian allows to be deleted.
-func (l *Log) releasedSegments(old []*segment.Segment) []*segment.Segment {
-	segs := *l.segments.Load()
+// released shortens old, the oldest segments, to those that the custodian allows to be deleted.
+func (r retention) released(old []*segment.Segment) []*segment.Segment {
+	segs := *r.log.segments.Load()
 	if len(old) == 0 || len(old) >= len(segs) {
 		return old
 	}
-	return old[:min(len(old), max(0, segmentAt(segs, l.released(segs[len(old)].Base()))))]
+	return old[:min(len(old), max(0, segmentAt(segs, r.log.released(segs[len(old)].Base()))))]
 }

@@ -27,7 +27,7 @@ func filled(t testing.TB, n int, c Config, flushedAt int) (*vfs.Mem, []string) {
 	for i := range n {
 		mustAppend(t, l, records(int64(1000+i), fmt.Sprint("value ", i)), protocol.LeaderEpoch(i/40))
 		if i+1 == flushedAt {
-			if err := errors.Join(l.Flush(), l.checkpointNow()); err != nil {
+			if err := errors.Join(l.Flush(), l.dir().checkpointNow()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -90,7 +90,7 @@ func TestLargeBatchesAreNotReadAgain(t *testing.T) {
 	for i := range 40 {
 		mustAppend(t, l, records(int64(1000+i), value), 0)
 	}
-	if err := errors.Join(l.Flush(), l.checkpointNow()); err != nil {
+	if err := errors.Join(l.Flush(), l.dir().checkpointNow()); err != nil {
 		t.Fatal(err)
 	}
 	again := openLog(t, openStore(t, mem.CrashClone(nil, 1)), DefaultConfig(), NopObserver{})
@@ -372,7 +372,7 @@ func TestSnapshotsBetweenRolls(t *testing.T) {
 		mustAppend(t, l, b.Build(nil), 0)
 		mustFlush(t, l)
 	}
-	offsets, err := l.snapshotOffsets()
+	offsets, err := snapshotFiles{l}.offsets()
 	if err != nil || len(offsets) != 1 || offsets[0] < 30 {
 		t.Fatalf("%v %v", offsets, err)
 	}

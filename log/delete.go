@@ -49,7 +49,7 @@ func (d *directory) deleteLogs(logs []*Log, setAside bool) (first error) {
 	d.start()
 	defer d.reportFailure()
 	if len(logs) > 1 && slices.ContainsFunc(logs, func(l *Log) bool { return d.isYoung(l.tp) }) {
-		_ = logs[0].checkpointNow() // it spares keepProof a sync for each; a directory that fails is reported
+		_ = logs[0].dir().checkpointNow() // it spares keepProof a sync for each; a directory that fails is reported
 	}
 	var closed []*Log
 	var partitions []protocol.TopicPartition
@@ -187,7 +187,7 @@ func (d *directory) renameOwned(tp protocol.TopicPartition, to string) error {
 }
 
 // removeInPlace removes a partition's directory that a full disk cannot rename, or that is a mount point. By the order
-// of the names, the oldest segment goes first, so that a load after a crash drops the rest (Log.dropHeadless). The
+// of the names, the oldest segment goes first, so that a load after a crash drops the rest (loader.dropHeadless). The
 // topic id goes last, so that no later topic of the same name takes the rest for its own.
 func (d *directory) removeInPlace(dir string) error {
 	return d.removePartitionDir(dir, func(file string) error {

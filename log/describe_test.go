@@ -25,7 +25,7 @@ func TestDescribe(t *testing.T) {
 	}
 	l.dir().fail(errors.New("disk on fire"))
 	for _, d := range s.Describe() {
-		if offline := d.Path == l.Directory(); offline != (d.Err != nil) || offline && len(d.Logs) != 0 {
+		if offline := d.Path == l.dir().path; offline != (d.Err != nil) || offline && len(d.Logs) != 0 {
 			t.Errorf("%+v", d)
 		}
 	}

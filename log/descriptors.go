@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/log/segment"
 	"ottla/log/vfs"
@@ -102,10 +103,7 @@ func (s *Store) mustUnpin() bool {
 	if !s.files.Crowded() {
 		return false
 	}
-	select {
-	case s.descriptors.crowded <- struct{}{}:
-	default:
-	}
+	async.Signal(s.descriptors.crowded)
 	return s.files.Exhausted()
 }
 

@@ -24,13 +24,13 @@ func TestDirectWritesSurviveAPowerLossAndAKill(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()
 			l, m := openBusyLog(t, mem, "d")
-			for l.LogEndOffset() < 3 || l.size() < 3*behindPiece {
+			for l.LogEndOffset() < 3 || l.LoadedSize() < 3*behindPiece {
 				appendAwaited(t, l, size, size > 1<<20) // only a follower takes so large a batch
 				commit(t, l)
 				l.dir().store.WritePieces()
 			}
-			if direct := testutil.ToFloat64(m.directBytes); direct < float64(l.size())*0.9 {
-				t.Errorf("%v of %d bytes were written directly", direct, l.size())
+			if direct := testutil.ToFloat64(m.directBytes); direct < float64(l.LoadedSize())*0.9 {
+				t.Errorf("%v of %d bytes were written directly", direct, l.LoadedSize())
 			}
 			for _, survive := range []float64{0, 1} {
 				if end := restarted(t, mem.CrashClone(nil, survive)); end != l.LogEndOffset() {
@@ -104,7 +104,7 @@ func TestAFailedPieceLosesNoAcknowledgedRecord(t *testing.T) {
 		mem := vfs.NewMem()
 		disk := vfs.NewFaulty(mem)
 		l, _ := openBusyLog(t, disk, "d")
-		for l.size() < behindPiece {
+		for l.LoadedSize() < behindPiece {
 			appendAwaited(t, l, 50_000, false)
 			commit(t, l)
 		}

@@ -266,6 +266,12 @@ func (d *directory) checkpoint() error {
 	return d.checkpoints.write()
 }
 
+// checkpointNow is checkpoint, also if no offset has been marked as changed.
+func (d *directory) checkpointNow() error {
+	d.checkpoints.dirty.Store(true)
+	return d.checkpoint()
+}
+
 // recoveryPoint is the offset from which recovery would check the log after a crash. It is the lowest of the durable
 // end, the first segment with unsynced indexes, and the first record whose leader epoch may not be checkpointed.
 func (l *Log) recoveryPoint() protocol.Offset {
@@ -300,6 +306,13 @@ func (d *directory) markFailed(err error) {
 func (d *directory) fail(err error) {
 	d.markFailed(err)
 	d.reportFailure()
+}
+
+// failUnlessTransient takes the directory offline after a write or sync that must not be retried. err may be nil.
+func (d *directory) failUnlessTransient(err error) {
+	if err != nil && !isTransient(err) && d.err() == nil {
+		d.fail(err)
+	}
 }
 
 // reportFailure tells the observers of all logs that the directory is offline, once.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/log/segment"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -83,10 +84,7 @@ func (r *diskSpace) appended() {
 	if r.busy.Load() || r.busy.Swap(true) {
 		return
 	}
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	async.Signal(r.wake)
 }
 
 func newDiskSpace(d *directory) *diskSpace {
@@ -106,10 +104,7 @@ func (r *diskSpace) checkAppend(size int) error {
 	if p != nil {
 		return *p
 	}
-	select {
-	case r.exhausted <- struct{}{}:
-	default:
-	}
+	async.Signal(r.exhausted)
 	return r.errFull()
 }
 

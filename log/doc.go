@@ -22,6 +22,12 @@
 // checkpoint is durable before the recovery point passes records of a new epoch. The active segment's indexes are
 // rebuilt after a crash. Log start offsets become durable within five seconds, and at a clean shutdown.
 //
+// # Jobs
+//
+// Log has the state, the appends and the reads. Longer work on one log has a small type of its own: loader (load.go),
+// retention (retention.go), compaction (clean.go), logScrub (scrub.go), truncation (truncate.go), move (move.go) and
+// sealer (close.go). The files beside the segments belong to snapshotFiles, txnIndexes and arrivalFile.
+//
 // # Goroutines and locks
 //
 // Store.Run owns the goroutines. An idle partition has no goroutine, timer or open file, and no directory before its

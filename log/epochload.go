@@ -14,7 +14,8 @@ import (
 )
 
 // loadEpochs reads the history of leader epochs. Recovery repairs what it lacks, as far as it reads.
-func (l *Log) loadEpochs() {
+func (ld loader) loadEpochs() {
+	l := ld.log
 	entries, err := checkpoint.ReadEpochs(l.dir().fs, l.path())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		l.dir().logger().Warn("cannot read the leader epoch checkpoint; rebuilding it from the log",
@@ -56,10 +57,11 @@ func (l *Log) savedEpochs(entries []checkpoint.Epoch) {
 // epochsToCheck is how many of the newest epochs are compared with the batches when a log is loaded: nobody asks for old ones.
 const epochsToCheck = 8
 
-// checkEpochs compares the checkpoint of epochs, which has no checksum and may be a copy that is too old, with the batches where epochs begin. What does not agree is forgotten as a
-// whole; completeEpochs learns it anew.
-func (l *Log) checkEpochs(c *Config) error {
-	agree, err := l.epochsAgree(l.contiguous(c))
+// checkEpochs compares the leader epoch checkpoint, which has no checksum and may be outdated, with the batches at
+// which epochs begin. If they disagree it drops the checkpoint, and completeEpochs rebuilds it.
+func (ld loader) checkEpochs() error {
+	l := ld.log
+	agree, err := ld.epochsAgree(l.contiguous(ld.config))
 	var corrupt *segment.CorruptionError
 	if errors.As(err, &corrupt) {
 		return nil // there is nothing to compare with
@@ -68,7 +70,7 @@ func (l *Log) checkEpochs(c *Config) error {
 		return err
 	}
 	// If the batches contradict each other, one of them is corrupt and the checkpoint is right.
-	if err := l.corruptEpoch(); errors.As(err, &corrupt) {
+	if err := ld.corruptEpoch(); errors.As(err, &corrupt) {
 		_ = l.corruption.corruptIn(l.corruption.segmentOf(err), err) // the report is what counts: the load goes on
 		return nil
 	} else if err != nil {
@@ -81,7 +83,8 @@ func (l *Log) checkEpochs(c *Config) error {
 }
 
 // corruptEpoch returns a *segment.CorruptionError if leader epochs decrease from one batch to a later one.
-func (l *Log) corruptEpoch() error {
+func (ld loader) corruptEpoch() error {
+	l := ld.log
 	newest := protocol.NoLeaderEpoch
 	return l.headers(*l.segments.Load(), l.start.local(), func(c *segment.Cursor) (bool, error) {
 		if epoch := c.Header.LeaderEpoch; epoch >= 0 && epoch < newest {
@@ -92,18 +95,20 @@ func (l *Log) corruptEpoch() error {
 	})
 }
 
-// epochsAgree tells whether the newest epochs begin where they should, and whether the last one is that of the last batch. exact is for a log from which nothing was compacted away.
-func (l *Log) epochsAgree(exact bool) (bool, error) {
+// epochsAgree reports whether the newest epochs begin where the checkpoint says, and whether the last one is that of
+// the last batch. exact is for a log that was never compacted.
+func (ld loader) epochsAgree(exact bool) (bool, error) {
+	l := ld.log
 	start, end := l.start.local(), protocol.Offset(l.end.Load())
 	entries := l.epochs.entries
 	if len(entries) == 0 || start >= end {
 		return true, nil
 	}
-	if last, ok, err := l.batchAt(end - 1); err != nil || ok && last.LeaderEpoch != l.epochs.latest() {
+	if last, ok, err := ld.batchAt(end - 1); err != nil || ok && last.LeaderEpoch != l.epochs.latest() {
 		return false, err
 	}
 	if e := covering(entries, start); e >= 0 {
-		first, ok, err := l.batchAt(start)
+		first, ok, err := ld.batchAt(start)
 		if err != nil || ok && (first.LeaderEpoch < e || exact && first.LeaderEpoch > e) {
 			return false, err
 		}
@@ -112,11 +117,11 @@ func (l *Log) epochsAgree(exact bool) (bool, error) {
 		if e.Start <= start {
 			continue
 		}
-		first, ok, err := l.batchAt(e.Start)
+		first, ok, err := ld.batchAt(e.Start)
 		if err != nil || !ok || first.BaseOffset < e.Start || first.LeaderEpoch < e.Epoch || exact && first.LeaderEpoch > e.Epoch {
 			return false, err
 		}
-		before, ok, err := l.batchAt(e.Start - 1)
+		before, ok, err := ld.batchAt(e.Start - 1)
 		if err != nil || ok && before.BaseOffset < e.Start && before.LeaderEpoch >= e.Epoch {
 			return false, err
 		}
@@ -136,17 +141,18 @@ func covering(entries []checkpoint.Epoch, offset protocol.Offset) protocol.Leade
 }
 
 // batchAt is the header of the first batch that ends at offset or later.
-func (l *Log) batchAt(offset protocol.Offset) (h batch.Header, ok bool, err error) {
-	err = l.headers(*l.segments.Load(), offset, func(c *segment.Cursor) (bool, error) {
+func (ld loader) batchAt(offset protocol.Offset) (h batch.Header, ok bool, err error) {
+	err = ld.log.headers(*ld.log.segments.Load(), offset, func(c *segment.Cursor) (bool, error) {
 		h, ok = c.Header, true
 		return false, nil
 	})
 	return h, ok, err
 }
 
-// completeEpochs learns from the batches what the checkpoint of epochs does not know: all, if it was missing or
-// corrupt; or the oldest, if it was cut for a log start offset that a crash has taken back.
-func (l *Log) completeEpochs() error {
+// completeEpochs reads from the batches the epochs that the checkpoint lacks. That is all of them if it was missing or
+// corrupt, or the oldest if it was truncated to a log start offset that a crash has undone.
+func (ld loader) completeEpochs() error {
+	l := ld.log
 	start, known := l.start.local(), protocol.Offset(l.end.Load())
 	if len(l.epochs.entries) > 0 {
 		known = l.epochs.entries[0].Start

@@ -80,7 +80,7 @@ func (l *Log) Bases() []protocol.Offset {
 }
 
 // SnapshotOffsets are where producer snapshots stand on disk.
-func (l *Log) SnapshotOffsets() ([]protocol.Offset, error) { return l.snapshotOffsets() }
+func (l *Log) SnapshotOffsets() ([]protocol.Offset, error) { return snapshotFiles{l}.offsets() }
 
 // TrustTransactionIndexes keeps fetches from repairing the indexes, which would hide a fault in writing them. It
 // fails if a fetch below stable would have begun a repair.
@@ -102,4 +102,15 @@ func (l *Log) TrustTransactionIndexes(stable protocol.Offset) error {
 		return fmt.Errorf("the transaction indexes list %v, and the markers say %v", listed, scan.ended)
 	}
 	return nil // the fetch meets an unreadable index
+}
+
+// ReadCommitted is Fetch for a consumer with isolation.level=read_committed, whose limit is the last stable offset.
+// It also lists the transactions that were aborted and have records in the range, by first offset.
+func (l *Log) ReadCommitted(
+	from, limit protocol.Offset, maxBytes int, atLeastOne bool, out *Range,
+) (aborted []protocol.AbortedTransaction, err error) {
+	var found ReadResult
+	err = l.Fetch(ReadOptions{From: from, MaxBytes: maxBytes, AtLeastOne: atLeastOne, Isolation: 1}, limit, &found)
+	*out = found.Range
+	return found.Aborted, err
 }

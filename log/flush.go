@@ -299,7 +299,7 @@ func (w *flush) syncMetadata() error {
 			return err
 		}
 	}
-	if err := w.log.writeSnapshots(w.snapshots); err != nil {
+	if err := (snapshotFiles{w.log}).write(w.snapshots); err != nil {
 		return err
 	}
 	if w.newDirectory {
@@ -408,12 +408,6 @@ func (w *flush) restorePending() {
 	defer l.mu.Unlock()
 	l.pending.newFiles = l.pending.newFiles || w.newFiles
 	l.pending.snapshots = append(w.snapshots, l.pending.snapshots...)
-}
-
-// tryLockIO takes Log.ioLock if it is free. It sets flushing.skipped first, so that a holder cannot miss the attempt.
-func (l *Log) tryLockIO() bool {
-	l.flushing.skipped.Store(true)
-	return l.ioLock.tryAcquire()
 }
 
 func (l *Log) lockIO() { l.ioLock.acquire() }

@@ -313,7 +313,8 @@ func (f *flusher) flushAlone(l *Log) int64 {
 func (f *flusher) beginFlushes(logs []*Log, work []flush) []flush {
 	work = slices.Grow(work[:0], len(logs))
 	for _, l := range logs {
-		if !l.tryLockIO() {
+		l.flushing.skipped.Store(true) // first, so that a holder of the lock cannot miss the attempt
+		if !l.ioLock.tryAcquire() {
 			continue
 		}
 		l.flushing.skipped.Store(false)

@@ -14,10 +14,11 @@ import (
 func (l *Log) Validate(records []byte, h *batch.Header, checker batch.Checker) error {
 	c := *l.config.Load()
 	c.TrustHeader = false // the source would correct a wrong header, and so change the CRC
-	if err := l.checkSize(h, &c); err != nil {
+	v := validator{l, &c}
+	if err := v.checkSize(h); err != nil {
 		return err
 	}
-	return l.validate(records, h, checker, &c, nowMs(), new(AppendInfo))
+	return v.validate(records, h, checker, nowMs(), new(AppendInfo))
 }
 
 // Expect returns the base offset of an idempotent batch if the log has it. Otherwise it returns NoOffset, and

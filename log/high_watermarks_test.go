@@ -169,7 +169,7 @@ func TestALoadDuringACheckpointLowersTheHighWatermarkBeforeTheLogIsTrusted(t *te
 	disk.Set(vfs.Rule{Ops: vfs.OpRename, Path: "recovery-point", Nth: 1, Before: func() {
 		mustAppend(t, l, keyedBatch(1, "k", "torn"), 0)
 	}})
-	if err := l.checkpointNow(); err != nil {
+	if err := l.dir().checkpointNow(); err != nil {
 		t.Fatal(err)
 	}
 	mem = mem.CrashClone(nil, 1)
@@ -188,7 +188,7 @@ func TestALogThatGoesOfflineDuringItsTruncationKeepsItsFiles(t *testing.T) {
 	s.checkpoint()
 	err := l.withAppendsPaused(func() error {
 		l.fail(errors.New("a reader has failed"))
-		return l.truncate(10)
+		return truncation{l}.run(10)
 	})
 	if err == nil || l.dir().err() != nil {
 		t.Errorf("truncation: %v; log directory: %v", err, l.dir().err())

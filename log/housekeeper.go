@@ -8,17 +8,13 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/log/segment"
 	"ottla/log/vfs"
 )
 
 // wakeHousekeeper wakes the housekeeper up.
-func (s *Store) wakeHousekeeper() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *Store) wakeHousekeeper() { async.Signal(s.wake) }
 
 // retentionWhenFull is how often retention is applied while a disk is full: deletions are what makes space.
 const retentionWhenFull = 2 * time.Second
@@ -116,7 +112,7 @@ func (s *Store) retain() {
 		}
 	}
 	s.applyRetention(logs)
-	saveArrivals(logs, (*Log).hasUnsavedArrivals)
+	saveArrivals(logs, func(l *Log) bool { return arrivalFile{l}.isOutdated() })
 	s.files.CloseIdle()
 }
 
@@ -124,7 +120,7 @@ func saveArrivals(logs []*Log, isDue func(*Log) bool) {
 	for _, l := range logs {
 		if isDue(l) {
 			l.lockIO()
-			l.saveArrivals()
+			arrivalFile{l}.save()
 			l.unlockIO()
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"ottla/protocol"
 )
 
-// loadOnce loads the log unless that was done, or the log is done for: a deleted one must not touch the directory,
-// which may be another's by now. The error is one that passes; the next use tries again.
+// loadOnce loads the log, unless it is loaded or offline. A deleted log must not touch its directory, which may be
+// another log's by now. An error is transient, and the next use tries again.
 func (l *Log) loadOnce() error {
 	l.lockIO()
 	defer l.unlockIO()
@@ -26,7 +26,8 @@ func (l *Log) loadOnce() error {
 	l.dir().start()
 	err := l.dir().err()
 	if err == nil {
-		err = asCorrupt(l.load())
+		l.updateRollTime()
+		err = asCorrupt(loader{l, l.config.Load()}.run())
 	}
 	if err != nil && isTransient(err) && !l.status.loaded.Load() {
 		l.abandonLoad()
@@ -54,15 +55,20 @@ func (l *Log) abandonLoad() {
 	l.durable.Store(0)
 }
 
-// load brings the log from disk to where it was. After a clean stop that is a look at names, sizes and the last batches; otherwise it recovers.
-// A failure that does not pass takes the log offline: its files are left as they are.
-func (l *Log) load() error {
-	l.updateRollTime()
-	c := l.config.Load()
-	if err := l.loadFolder(c); err != nil || l.status.loaded.Load() { // see resumeRestart
+// loader reads one log from the disk on its first use. Its caller holds Log.ioLock.
+type loader struct {
+	log    *Log
+	config *Config
+}
+
+// run loads the log. After a clean shutdown it reads only names, sizes and the last batches, and otherwise it recovers.
+// After an error that is not transient, the log goes offline and its files stay as they are.
+func (ld loader) run() error {
+	l, c := ld.log, ld.config
+	if err := ld.loadFiles(); err != nil || l.status.loaded.Load() { // see resumeRestart
 		return err
 	}
-	l.loadCleaned()
+	ld.loadCleaned()
 	l.endCompactedTransactions()
 	if !c.Durable && l.dir().suspected(l.tp) {
 		l.dir().logger().Warn(
@@ -76,11 +82,12 @@ func (l *Log) load() error {
 	return nil
 }
 
-func (l *Log) loadFolder(c *Config) (err error) {
+func (ld loader) loadFiles() (err error) {
+	l := ld.log
 	if !l.dir().knows(l.tp) {
 		return nil // never written to, as all replicas of new topics: 100,000 looks at the disk would find nothing
 	}
-	found, restarting, err := l.find()
+	found, restarting, err := ld.findSegments()
 	if errors.Is(err, fs.ErrNotExist) {
 		if l.dir().manifest.has(l.tp) {
 			return fmt.Errorf("%s: %w", l.path(), ErrLost)
@@ -103,11 +110,11 @@ func (l *Log) loadFolder(c *Config) (err error) {
 		}
 	}
 	point, known := l.dir().checkpoints.recoveryPoint(l.tp)
-	logStart, start, startKnown := l.dir().checkpoints.startOffsetsOf(l.tp, c)
-	if found, err = l.dropDeleted(found, logStart, start); err != nil {
+	logStart, start, startKnown := l.dir().checkpoints.startOffsetsOf(l.tp, ld.config)
+	if found, err = ld.dropDeleted(found, logStart, start); err != nil {
 		return err
 	}
-	if found, err = l.dropHeadless(found, start, known && point <= start); err != nil {
+	if found, err = ld.dropHeadless(found, start, known && point <= start); err != nil {
 		return err
 	}
 	// Segments that were deleted above the recovery point may have had epochs that were never saved.
@@ -121,20 +128,20 @@ func (l *Log) loadFolder(c *Config) (err error) {
 		if point > 0 {
 			return fmt.Errorf("%s: no segments, but records up to offset %d were durable: %w", l.path(), point, ErrCorrupt)
 		}
-		return l.loadEmpty(start)
+		return ld.loadEmpty(start)
 	}
-	l.loadEpochs()
-	end, clean, err := l.loadClean(found, point, known)
+	ld.loadEpochs()
+	end, clean, err := ld.checkCleanEnd(found, point, known)
 	if err != nil {
 		return err
 	}
 	if clean {
 		l.durable.Store(int64(end))
 		l.appending.unchanged = true
-	} else if found, end, err = l.recover(found, point, c); err != nil {
+	} else if found, end, err = ld.recover(found, point); err != nil {
 		return err
 	}
-	if err := l.settle(found, logStart, start, end, c); err != nil {
+	if err := ld.install(found, logStart, start, end); err != nil {
 		return err
 	}
 	switch {
@@ -151,15 +158,16 @@ func (l *Log) loadFolder(c *Config) (err error) {
 	return l.corruption.checkFirstSegment(logStart, start)
 }
 
-// find lists the segments on disk, and removes what interrupted operations have left. restarting tells
+// findSegments lists the segments on disk, and removes what interrupted operations have left. restarting tells
 // whether the intent file of a restart is there.
-func (l *Log) find() (out []*segment.Segment, restarting bool, err error) {
+func (ld loader) findSegments() (out []*segment.Segment, restarting bool, err error) {
+	l := ld.log
 	entries, err := l.dir().fs.ReadDir(l.path())
 	if err != nil {
 		return nil, false, err
 	}
 	if swapped, err := segment.FinishSwaps(l.dir().files, l.path(), entries); err != nil {
-		return nil, false, swapFailed(err)
+		return nil, false, asCorrupt(err)
 	} else if swapped {
 		if entries, err = l.dir().fs.ReadDir(l.path()); err != nil {
 			return nil, false, err
@@ -224,25 +232,17 @@ func leftover(name string) bool {
 		strings.HasSuffix(name, segment.SnapshotSuffix+".tmp") || strings.HasSuffix(name, segment.TxnIndexSuffix+".tmp")
 }
 
-// swapFailed tells corruption, which is of records that were durable, from a disk that fails.
-func swapFailed(err error) error {
-	var corrupt *segment.CorruptionError
-	if errors.As(err, &corrupt) {
-		return fmt.Errorf("%w: %w", ErrCorrupt, err)
-	}
-	return err
-}
-
 // dropDeleted deletes the segments that lie wholly below the local start offset. A crash may have left any
 // of them. Those that no producer snapshot covers yet stay until the next retention check, because they may
 // hold a producer's newest batches. So do those with tiered records, because that check asks the Custodian.
-func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Offset) ([]*segment.Segment, error) {
+func (ld loader) dropDeleted(found []*segment.Segment, logStart, start protocol.Offset) ([]*segment.Segment, error) {
+	l := ld.log
 	if len(found) < 2 || found[1].Base() > start {
 		return found, nil
 	}
-	covered, err := l.newestBaseSnapshot(found, start)
+	covered, err := snapshotFiles{l}.newestAtBase(found, start)
 	if err == nil && found[1].Base() <= min(covered, logStart) && !l.dir().boot.fresh {
-		err = l.syncSnapshot(covered)
+		err = snapshotFiles{l}.sync(covered)
 	}
 	if vfs.DiskFull(err) {
 		covered = 0 // the load must go on; retention writes a new snapshot, and frees the space
@@ -272,9 +272,13 @@ func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Off
 	return found[n:], l.discard(found[:n])
 }
 
-// dropHeadless deletes all segments of a log of which nothing was durable (since it was reset, if unwritten: nothing past start is known to have been), and whose beginning a power cut has
-// taken: what is left is no prefix of what was appended. Retention moves the start durably before it deletes.
-func (l *Log) dropHeadless(found []*segment.Segment, start protocol.Offset, unwritten bool) ([]*segment.Segment, error) {
+// dropHeadless deletes all segments of a log that had no durable record, and whose first segment a power loss has
+// taken. The rest is no prefix of what was appended. unwritten says that no record past start is known to have been
+// durable. Retention cannot look like this, because it checkpoints the start before it deletes.
+func (ld loader) dropHeadless(
+	found []*segment.Segment, start protocol.Offset, unwritten bool,
+) ([]*segment.Segment, error) {
+	l := ld.log
 	if len(found) == 0 {
 		return found, nil
 	}
@@ -291,10 +295,11 @@ func (l *Log) dropHeadless(found []*segment.Segment, start protocol.Offset, unwr
 	return nil, l.dir().fs.SyncDir(l.path())
 }
 
-// loadEmpty is a directory whose first segment never became durable: nothing was ever vouched for.
-func (l *Log) loadEmpty(start protocol.Offset) error {
+// loadEmpty loads a directory whose first segment never became durable.
+func (ld loader) loadEmpty(start protocol.Offset) error {
+	l := ld.log
 	// A reset that was cut short may have left snapshots of what is gone.
-	if err := errors.Join(l.dropAllSnapshots(), l.removeStartNote()); err != nil {
+	if err := errors.Join((snapshotFiles{l}).removeAll(), l.removeStartNote()); err != nil {
 		return err
 	}
 	l.start.set(start, start)
@@ -306,10 +311,12 @@ func (l *Log) loadEmpty(start protocol.Offset) error {
 	return nil
 }
 
-// loadClean looks whether the log ends where the last clean stop has left it: known tells whether that is written down. An end that cannot be right, or cannot be
-// read, means that the log has to be recovered.
-func (l *Log) loadClean(found []*segment.Segment, point protocol.Offset, known bool) (end protocol.Offset, clean bool, err error) {
-	if !l.dir().closedCleanly(l.tp) {
+// checkCleanEnd reports whether the log ends where a clean shutdown has left it. known says that point is checkpointed.
+// An end that is wrong or unreadable means that the log needs recovery.
+func (ld loader) checkCleanEnd(
+	found []*segment.Segment, point protocol.Offset, known bool,
+) (end protocol.Offset, clean bool, err error) {
+	if !ld.log.dir().closedCleanly(ld.log.tp) {
 		return 0, false, nil
 	}
 	end, err = found[len(found)-1].NextOffset()
@@ -320,8 +327,9 @@ func (l *Log) loadClean(found []*segment.Segment, point protocol.Offset, known b
 	return end, err == nil && (!known || point == 0 || end == point), err
 }
 
-// settle makes the segments the log's.
-func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Offset, c *Config) error {
+// install publishes the segments and offsets, and restores the leader epochs, the producer state and the arrival times.
+func (ld loader) install(found []*segment.Segment, logStart, start, end protocol.Offset) error {
+	l := ld.log
 	active := found[len(found)-1]
 	if n := len(l.pending.sealed); n > 0 && l.pending.sealed[n-1] == active {
 		l.pending.sealed = l.pending.sealed[:n-1]
@@ -342,7 +350,7 @@ func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Off
 	}
 	l.end.Store(int64(end))
 	// Without checkpoints a tiered log's start is not known. Its leader learns that from the catalog.
-	if logStart == start && !c.Tiering.Enabled {
+	if logStart == start && !ld.config.Tiering.Enabled {
 		logStart = max(start, found[0].Base())
 	}
 	start = max(start, found[0].Base())
@@ -357,14 +365,14 @@ func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Off
 	}
 	l.transactions.unconfirmed.reset(offsetSpan{found[0].Base(), end})
 	l.corruption.load()
-	if err := l.checkEpochs(c); err != nil {
+	if err := ld.checkEpochs(); err != nil {
 		return err
 	}
-	if err := l.completeEpochs(); err != nil {
+	if err := ld.completeEpochs(); err != nil {
 		return err
 	}
-	if err := l.restoreProducers(end); err != nil {
+	if err := (snapshotFiles{l}).restoreProducers(end); err != nil {
 		return err
 	}
-	return l.loadArrivals(found, end, c)
+	return ld.loadArrivals(found, end)
 }

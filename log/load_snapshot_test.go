@@ -12,12 +12,12 @@ func TestALoadKeepsDeletedSegmentsUntilAnIntactSnapshotCoversThem(t *testing.T) 
 		disk := vfs.NewMem()
 		l, _ := openMeasuredLog(t, disk, "d")
 		mustAppend(t, l, records(nowMs(), "deleted"), 0)
-		err := errors.Join(l.Roll(), l.Flush(), l.AdvanceLogStart(1), l.checkpointNow())
+		err := errors.Join(l.Roll(), l.Flush(), l.AdvanceLogStart(1), l.dir().checkpointNow())
 		snapshot := l.producers.AppendSnapshot(nil)
 		if isTorn {
 			snapshot = snapshot[:len(snapshot)/2]
 		}
-		if err := errors.Join(err, vfs.WriteFile(disk, l.snapshotName(1), snapshot), l.syncDir()); err != nil {
+		if err := errors.Join(err, vfs.WriteFile(disk, (snapshotFiles{l}).name(1), snapshot), l.syncDir()); err != nil {
 			t.Fatal(err)
 		}
 
@@ -36,7 +36,7 @@ func TestALoadSyncsTheSnapshotThatAllowsItToDeleteSegments(t *testing.T) {
 	killBeforeSnapshotSync(t, disk, true)
 	l := openLog(t, openStore(t, disk), DefaultConfig(), NopObserver{})
 	wantSegments(t, l, 1)
-	if durable, _ := disk.Durable(l.snapshotName(1)); len(durable) == 0 {
+	if durable, _ := disk.Durable((snapshotFiles{l}).name(1)); len(durable) == 0 {
 		t.Error("the snapshot is not durable")
 	}
 }

@@ -81,7 +81,7 @@ func (r localRetention) expired(segs []*segment.Segment) (protocol.Offset, error
 		return 0, err
 	}
 	start, tiered := max(start, l.start.local()), l.start.tierState().End
-	excess := l.size() - r.limits.LocalRetentionBytes
+	excess := l.LoadedSize() - r.limits.LocalRetentionBytes
 	for i := 0; i+1 < len(segs) && segs[i+1].Base() <= tiered; i++ {
 		s, next := segs[i], segs[i+1].Base()
 		if keep := next > start && (r.limits.LocalRetentionBytes < 0 || excess < s.Size()); keep {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/fnv"
 	"log/slog"
+	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -99,10 +100,7 @@ func (l *Log) TopicPartition() protocol.TopicPartition { return l.tp }
 // TopicID is the topic's id.
 func (l *Log) TopicID() protocol.TopicID { return l.id }
 
-// Directory returns the log directory that holds the log.
-func (l *Log) Directory() string { return l.dir().path }
-
-// DirectoryID is that directory's id; zero before Format.
+// DirectoryID returns the id of the log directory that holds the log. It is zero before Format.
 func (l *Log) DirectoryID() protocol.DirectoryID { return l.dir().meta.DirectoryID }
 
 // LogStartOffset is the first offset that may be read.
@@ -129,11 +127,11 @@ func (l *Log) Size() int64 {
 	if l.ensureLoaded() != nil {
 		return 0
 	}
-	return l.size()
+	return l.LoadedSize()
 }
 
-// size is Size of a log that is loaded.
-func (l *Log) size() (n int64) {
+// LoadedSize is Size without loading the log: 0 until it has been used or checked for retention.
+func (l *Log) LoadedSize() (n int64) {
 	for _, s := range *l.segments.Load() {
 		n += s.Size()
 	}
@@ -230,6 +228,20 @@ func (l *Log) active() *segment.Segment {
 		return nil
 	}
 	return segs[len(segs)-1]
+}
+
+// has reports whether s is still a segment of the log.
+func (l *Log) has(s *segment.Segment) bool {
+	segs := *l.segments.Load()
+	i := segmentAt(segs, s.Base())
+	return i >= 0 && segs[i] == s
+}
+
+// hasClosed reports whether group is a run of the log's segments, without the active one. The caller holds Log.ioLock.
+func (l *Log) hasClosed(group []*segment.Segment) bool {
+	segs := *l.segments.Load()
+	at := slices.Index(segs, group[0])
+	return at >= 0 && at+len(group) < len(segs) && slices.Equal(segs[at:at+len(group)], group)
 }
 
 // segmentAt returns the index of the last segment whose base is not above offset, or -1 if there is none.

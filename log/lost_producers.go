@@ -22,39 +22,41 @@ var ErrProducerStateLost = errors.New("a producer snapshot is lost, so a retried
 // lostProducersName is an empty file, whose modification time says when the log lost producer state.
 const lostProducersName = "ottla-lost-producers"
 
-// lacksTieredProducers reports whether a replay that begins at from needs the snapshot that stands for the tiered
+// lacksTiered reports whether a replay that begins at from needs the snapshot that stands for the tiered
 // records, and snapshots does not list it.
-func (l *Log) lacksTieredProducers(segs []*segment.Segment, snapshots []protocol.Offset, from protocol.Offset) bool {
+func (sf snapshotFiles) lacksTiered(segs []*segment.Segment, snapshots []protocol.Offset, from protocol.Offset) bool {
 	if len(segs) == 0 {
 		return false
 	}
 	base := segs[0].Base()
-	return from <= base && l.onlySnapshot(base) && !slices.Contains(snapshots, base)
+	return from <= base && sf.isOnlySource(base) && !slices.Contains(snapshots, base)
 }
 
-// missingTieredProducers takes the absent snapshot at the base of first, the oldest local segment, for lost. The
+// missingTiered takes the absent snapshot at the base of first, the oldest local segment, for lost. The
 // caller holds Log.ioLock.
-func (l *Log) missingTieredProducers(first *segment.Segment) {
+func (sf snapshotFiles) missingTiered(first *segment.Segment) {
+	l := sf.log
 	// Those producers last wrote before the segment began.
 	expired := nowMs()-first.ModifiedMs() > l.dir().store.producerExpirationMs(l)
 	if expired || l.dir().checkpoints.lacksSnapshots {
-		l.writeEmptySnapshot(first.Base())
+		sf.writeEmpty(first.Base())
 		return
 	}
-	l.giveUpSnapshot(first.Base(), errMissing)
+	sf.giveUp(first.Base(), errMissing)
 }
 
-// giveUpSnapshot reports the loss of a snapshot that cannot be rebuilt. Until that report is durable, the missing
+// giveUp reports the loss of a snapshot that cannot be rebuilt. Until that report is durable, the missing
 // or corrupt file is the only evidence, and stays as it is.
-func (l *Log) giveUpSnapshot(offset protocol.Offset, cause error) {
-	if l.corruption.lostProducers(offset, cause) == nil {
-		l.writeEmptySnapshot(offset)
+func (sf snapshotFiles) giveUp(offset protocol.Offset, cause error) {
+	if sf.log.corruption.lostProducers(offset, cause) == nil {
+		sf.writeEmpty(offset)
 	}
 }
 
-// writeEmptySnapshot replaces a lost snapshot, so that later loads do not report it again.
-func (l *Log) writeEmptySnapshot(offset protocol.Offset) {
-	err := vfs.ReplaceFile(l.dir().fs, l.snapshotName(offset), new(producer.State).AppendSnapshot(nil))
+// writeEmpty replaces a lost snapshot, so that later loads do not report it again.
+func (sf snapshotFiles) writeEmpty(offset protocol.Offset) {
+	l := sf.log
+	err := vfs.ReplaceFile(l.dir().fs, sf.name(offset), new(producer.State).AppendSnapshot(nil))
 	if err == nil {
 		err = l.syncDir()
 	}

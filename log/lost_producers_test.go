@@ -17,7 +17,7 @@ func TestACorruptProducerSnapshotIsReportedIfItCannotBeRebuilt(t *testing.T) {
 		mem := vfs.NewMem()
 		s := openStore(t, mem)
 		l, c := partlyTiered(t, s)
-		noError(t, errors.Join(s.Close(), vfs.WriteFile(mem, l.snapshotName(offset), []byte("junk"))))
+		noError(t, errors.Join(s.Close(), vfs.WriteFile(mem, snapshotFiles{l}.name(offset), []byte("junk"))))
 		m := &mender{}
 		l = openLog(t, openStore(t, mem), c, m)
 		noError(t, l.Truncate(offset))
@@ -44,7 +44,7 @@ func TestARemovedProducerSnapshotIsReportedIfItStoodForTieredRecords(t *testing.
 			l, c := partlyTiered(t, s)
 			noError(t, errors.Join(change(l), s.Close()))
 			wantLostProducers(t, mem, c, false)
-			noError(t, l.dropAllSnapshots())
+			noError(t, snapshotFiles{l}.removeAll())
 			wantLostProducers(t, mem, c, true)
 			wantLostProducers(t, mem, c, true)
 		})
@@ -70,7 +70,7 @@ func TestARemovedProducerSnapshotIsNotReportedAfterItsProducersHaveExpired(t *te
 			mem := vfs.NewMem()
 			s := openStore(t, mem)
 			l, c := partlyTiered(t, s)
-			noError(t, errors.Join(l.RestartAt(Restart{Offset: 20}), s.Close(), l.dropAllSnapshots()))
+			noError(t, errors.Join(l.RestartAt(Restart{Offset: 20}), s.Close(), snapshotFiles{l}.removeAll()))
 			time.Sleep(idle)
 			wantLostProducers(t, mem, c, want)
 			time.Sleep(20 * time.Hour)
@@ -89,16 +89,16 @@ func TestARemovedProducerSnapshotIsReportedOnceACorruptTransactionIndexNeedsIt(t
 	noError(t, l.RestartAt(Restart{Offset: 20}))
 	appendInTransaction(t, l, 7, 0)
 	noError(t, l.EndTransaction(TransactionEnd{ProducerID: 7}, 0, &AppendInfo{}))
-	noError(t, errors.Join(s.Close(), mem.Remove(l.snapshotName(20))))
+	noError(t, errors.Join(s.Close(), mem.Remove(snapshotFiles{l}.name(20))))
 	noError(t, vfs.WriteFile(mem, transactionIndexes(t, mem)[0], bytes.Repeat([]byte("junk"), 20)))
 	wantLostProducers(t, mem, c, true)
 }
 
 func TestLocalRetentionRebuildsTheSnapshotOfTheRecordsThatItDeletes(t *testing.T) {
 	for name, lose := range map[string]func(*vfs.Mem, *Log) error{
-		"all are missing": func(_ *vfs.Mem, l *Log) error { return l.dropAllSnapshots() },
-		"one is missing":  func(mem *vfs.Mem, l *Log) error { return mem.Remove(l.snapshotName(2)) },
-		"one is torn":     func(mem *vfs.Mem, l *Log) error { return vfs.WriteFile(mem, l.snapshotName(2), nil) },
+		"all are missing": func(_ *vfs.Mem, l *Log) error { return snapshotFiles{l}.removeAll() },
+		"one is missing":  func(mem *vfs.Mem, l *Log) error { return mem.Remove(snapshotFiles{l}.name(2)) },
+		"one is torn":     func(mem *vfs.Mem, l *Log) error { return vfs.WriteFile(mem, snapshotFiles{l}.name(2), nil) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem, c := vfs.NewMem(), DefaultConfig()
@@ -131,7 +131,7 @@ func TestARemovedProducerSnapshotIsReportedOnceATruncationNeedsIt(t *testing.T) 
 	mem := vfs.NewMem()
 	s := openStore(t, mem)
 	l, c := partlyTiered(t, s)
-	noError(t, errors.Join(s.Close(), mem.Remove(l.snapshotName(10))))
+	noError(t, errors.Join(s.Close(), mem.Remove(snapshotFiles{l}.name(10))))
 	l = openLog(t, openStore(t, mem), c, NopObserver{})
 	noError(t, errors.Join(l.ensureLoaded(), l.Corruption(), l.Truncate(10)))
 	if !errors.Is(l.Corruption(), ErrProducerStateLost) {
@@ -144,7 +144,7 @@ func TestLostProducerStateIsReportedUntilItWouldHaveExpired(t *testing.T) {
 		mem := vfs.NewMem()
 		s := openStore(t, mem)
 		l, c := partlyTiered(t, s)
-		noError(t, errors.Join(s.Close(), vfs.WriteFile(mem, l.snapshotName(10), []byte("junk"))))
+		noError(t, errors.Join(s.Close(), vfs.WriteFile(mem, snapshotFiles{l}.name(10), []byte("junk"))))
 		l = openLog(t, openStore(t, mem), c, NopObserver{})
 		noError(t, l.Truncate(10))
 		restart := func(mem *vfs.Mem, wantReport bool) (*vfs.Mem, *Log) {

@@ -64,8 +64,7 @@ func (m *manifest) has(tp protocol.TopicPartition) bool {
 // deleted topics of the same names have left there.
 func (m *manifest) addNew(added []*flush) error {
 	if slices.ContainsFunc(added, m.dir.checkpoints.hasOldEntry) {
-		m.dir.checkpoints.dirty.Store(true)
-		if err := m.dir.checkpoint(); err != nil {
+		if err := m.dir.checkpointNow(); err != nil {
 			return err
 		}
 	}

@@ -58,11 +58,4 @@ func (c logScrub) missing(segs []*segment.Segment) error {
 	return nil
 }
 
-// has tells whether s is still the log's.
-func (l *Log) has(s *segment.Segment) bool {
-	segs := *l.segments.Load()
-	i := segmentAt(segs, s.Base())
-	return i >= 0 && segs[i] == s
-}
-
 var errMissing = errors.New("the file is missing")

@@ -57,7 +57,7 @@ type move struct {
 	copies  []*copied    // in the order of the log's segments
 	copied  atomic.Int64 // bytes
 	reached atomic.Int64 // an offset that the copy has everything below of
-	adopted bool         // the new directory vouches for the log
+	adopted bool         // the new directory's manifest lists the log
 }
 
 // beginMove gives nil if the log is there already.
@@ -154,7 +154,8 @@ func (m *move) finish(refusing bool) (done bool, err error) {
 	if l.hasUnsyncedSegments() {
 		return false, nil // its indexes are not written yet
 	}
-	if err := l.syncAborted(); err != nil { // after the last look at the records: their markers are among what is copied now
+	// This follows the last copy of records, which may have markers.
+	if err := (txnIndexes{l}).sync(); err != nil {
 		return false, storageError(err)
 	}
 	next, err := m.complete()
@@ -189,13 +190,6 @@ func (m *move) finish(refusing bool) (done bool, err error) {
 	}
 	m.from.release(l, unsynced == nil && m.to.err() == nil)
 	return true, nil
-}
-
-// pauseAppends makes the log refuse appends, or take them again. Only the holder of Log.ioLock may end a pause.
-func (l *Log) pauseAppends(is bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.appending.paused = is
 }
 
 // hasUnsyncedSegments tells whether a segment was sealed and not synced yet.

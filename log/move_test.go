@@ -39,7 +39,7 @@ func mustMove(t *testing.T, s *Store, l *Log, to protocol.DirectoryID) {
 		t.Fatal(err)
 	}
 	if l.DirectoryID() != to {
-		t.Fatalf("it is in %s", l.Directory())
+		t.Fatalf("it is in %s", l.dir().path)
 	}
 }
 
@@ -109,8 +109,8 @@ func TestALogMovesWhileItIsUsed(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := twoDirectories(t, mem)
-	if l := openLog(t, again, smallSegments(), NopObserver{}); l.LogEndOffset() != end || l.Directory() != "first" || !again.dirs[0].clean {
-		t.Errorf("after a restart it ends at %d in %s", l.LogEndOffset(), l.Directory())
+	if l := openLog(t, again, smallSegments(), NopObserver{}); l.LogEndOffset() != end || l.dir().path != "first" || !again.dirs[0].clean {
+		t.Errorf("after a restart it ends at %d in %s", l.LogEndOffset(), l.dir().path)
 	}
 }
 
@@ -154,9 +154,9 @@ func TestAMoveSurvivesEveryCrash(t *testing.T) {
 			t.Fatalf("moment %d: %v", i, err)
 		}
 		if l.LogStartOffset() != 3 || l.LogEndOffset() != count || l.Err() != nil {
-			t.Fatalf("moment %d: from %d to %d in %s: %v", i, l.LogStartOffset(), l.LogEndOffset(), l.Directory(), l.Err())
+			t.Fatalf("moment %d: from %d to %d in %s: %v", i, l.LogStartOffset(), l.LogEndOffset(), l.dir().path, l.Err())
 		}
-		in[l.Directory()]++
+		in[l.dir().path]++
 		again.removeStale()
 		if f := again.PartitionDirs(); len(f) != 1 {
 			t.Fatalf("moment %d: %+v", i, f)
@@ -186,8 +186,8 @@ func TestAMoveThatFailsChangesNothing(t *testing.T) {
 			faulty.Set(vfs.Rule{Ops: ops, Path: "second", Err: errno})
 			err := s.Move(context.Background(), l, ids[1], MoveOptions{})
 			faulty.Set()
-			if !errors.Is(err, kerr.KafkaStorageError) || l.Directory() != "first" || w.told() != 0 {
-				t.Errorf("%v of %v: %v, it is in %s, offline %d", errno, ops, err, l.Directory(), w.told())
+			if !errors.Is(err, kerr.KafkaStorageError) || l.dir().path != "first" || w.told() != 0 {
+				t.Errorf("%v of %v: %v, it is in %s, offline %d", errno, ops, err, l.dir().path, w.told())
 				continue
 			}
 			mustAppend(t, l, records(0, "b"), 0)
@@ -292,7 +292,7 @@ func TestAMoveOfWhatIsMissingFails(t *testing.T) {
 	if err := mem.Remove((*l.segments.Load())[0].Name()); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Move(context.Background(), l, s.Directories()[1], MoveOptions{}); !errors.Is(err, kerr.KafkaStorageError) || l.Directory() != "first" {
-		t.Errorf("%v, it is in %s", err, l.Directory())
+	if err := s.Move(context.Background(), l, s.Directories()[1], MoveOptions{}); !errors.Is(err, kerr.KafkaStorageError) || l.dir().path != "first" {
+		t.Errorf("%v, it is in %s", err, l.dir().path)
 	}
 }

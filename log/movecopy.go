@@ -184,7 +184,7 @@ func (m *move) complete() ([]*segment.Segment, error) {
 	l.mu.Lock()
 	epochs := slices.Clone(l.epochs.entries)
 	l.mu.Unlock()
-	arrivals, _ := l.draftArrivals(m.path)
+	arrivals, _ := arrivalFile{l}.draft(m.path)
 	if err := arrivals.Install(fsys); err != nil {
 		return nil, err
 	}
@@ -251,9 +251,9 @@ func copySmall(from vfs.FS, name string, to vfs.FS, target string) error {
 	return vfs.WriteFile(to, target, b)
 }
 
-// adopt vouches for a log that is about to come: a crash from now on may find it here, and what is known of it has to
-// be as well. While its directory is missing here and there is one elsewhere, that one counts (home.go). The caller
-// holds Log.ioLock.
+// adopt lists a log that is about to come: a crash from now on may find it here, and what is known of it has to
+// be as well. While its directory is missing here and there is one elsewhere, that one counts (placement.go). The
+// caller holds Log.ioLock.
 func (d *directory) adopt(l *Log) error {
 	d.manifest.lock.acquire()
 	err := d.manifest.file.Add(checkpoint.PartitionDir{Partition: l.tp, ID: l.id})
@@ -277,7 +277,8 @@ func (d *directory) adopt(l *Log) error {
 	}
 	starts.put(l.tp, start, local)
 	d.mu.Lock()
-	highs, cleans := with(maps.Clone(d.checkpoints.highWatermarks), l.tp, committed), with(maps.Clone(d.checkpoints.cleanerOffsets), l.tp, cleaned)
+	highWatermarks := with(maps.Clone(d.checkpoints.highWatermarks), l.tp, committed)
+	cleans := with(maps.Clone(d.checkpoints.cleanerOffsets), l.tp, cleaned)
 	d.mu.Unlock()
 	err = errors.Join(checkpoint.WriteOffsets(d.fs, d.path, checkpoint.RecoveryPoints, points), d.checkpoints.writeStarts(starts),
 		checkpoint.WriteOffsets(d.fs, d.path, checkpoint.Cleaned, cleans))
@@ -287,7 +288,7 @@ func (d *directory) adopt(l *Log) error {
 	d.mu.Lock()
 	d.checkpoints.recoveryPoints, d.checkpoints.cleanerOffsets = points, cleans
 	d.mu.Unlock()
-	return d.checkpoints.replaceHighWatermarks(highs)
+	return d.checkpoints.replaceHighWatermarks(highWatermarks)
 }
 
 // with is a table in which tp has an offset; neverCleaned is none.

@@ -23,11 +23,11 @@ func (l *Log) dropNewer(epoch protocol.LeaderEpoch) error {
 		l.dir().logger().Warn("truncating log: found batches with a leader epoch newer than the current one",
 			slog.String("partition", l.tp.String()), slog.Int64("offset", int64(start)),
 			slog.Int("leader_epoch", int(epoch)))
-		before := l.size()
-		if err := l.truncate(start); err != nil {
+		before := l.LoadedSize()
+		if err := (truncation{l}).run(start); err != nil {
 			return err
 		}
-		l.dir().metrics().cutTail(before - l.size())
+		l.dir().metrics().cutTail(before - l.LoadedSize())
 		l.newer(epoch) // notes that the epoch has begun
 		return nil
 	})

@@ -49,12 +49,12 @@ func TestOneDirectoryFailsTheOtherGoesOn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if a.Directory() == b.Directory() {
+		if a.dir().path == b.dir().path {
 			t.Fatal("both are in one directory")
 		}
-		fault.Path = a.Directory() + "/"
+		fault.Path = a.dir().path + "/"
 		if fault.Ops == vfs.OpSyncDir {
-			fault.Path = a.Directory()
+			fault.Path = a.dir().path
 		}
 		s.dirs[0].start()
 		s.dirs[1].start()

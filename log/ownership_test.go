@@ -283,8 +283,8 @@ func TestNewReplicasAvoidSlowFullAndCordonedDirectories(t *testing.T) {
 			next.Partition++
 			l, err := s.Open(next, id0, DefaultConfig(), NopObserver{})
 			noErrors(t, err)
-			if l.Directory() != dir {
-				t.Errorf("%s is in %s, want %s", next, l.Directory(), dir)
+			if l.dir().path != dir {
+				t.Errorf("%s is in %s, want %s", next, l.dir().path, dir)
 			}
 		}
 	}

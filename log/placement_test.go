@@ -36,7 +36,7 @@ func TestAPartitionIsWhereItIsKnownToBe(t *testing.T) {
 	l := in(s, ids[1])
 	mustAppend(t, l, records(0, "old"), 0)
 	if err := errors.Join(l.Flush(), s.Close()); err != nil || l.DirectoryID() != ids[1] {
-		t.Fatal(err, l.Directory())
+		t.Fatal(err, l.dir().path)
 	}
 
 	disk.Set(vfs.Rule{Ops: ^vfs.Op(0), Path: "second", Err: syscall.EIO})

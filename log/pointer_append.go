@@ -24,13 +24,13 @@ func (l *Log) Prepare(records []byte, h *batch.Header, checker batch.Checker, in
 	if err := l.checkMirrorRole(localWrite); err != nil {
 		return nil, err
 	}
-	prepared, err := l.prepare(records, h, AppendOptions{Checker: checker}, l.config.Load(), nowMs(), info)
+	prepared, err := validator{l, l.config.Load()}.prepare(records, h, AppendOptions{Checker: checker}, nowMs(), info)
 	if checker != nil && mayBeStored(err, h, info) && l.HasBatch(h.Identity()) {
 		lenient := *l.config.Load() // the verdicts on keys and times can change too
 		lenient.Compact = false
 		lenient.Timestamps = batch.TimestampRule{BeforeMaxMs: math.MaxInt64, AfterMaxMs: math.MaxInt64}
 		info.reset(l.start.log())
-		prepared, err = l.prepare(records, h, AppendOptions{}, &lenient, nowMs(), info)
+		prepared, err = validator{l, &lenient}.prepare(records, h, AppendOptions{}, nowMs(), info)
 	}
 	if err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func (l *Log) KnowsProducer(id protocol.ProducerID) bool {
 	return l.producers.Knows(id)
 }
 
-// prepare is Log.prepare for a pointer to a batch that has passed Prepare.
+// prepare is validator.prepare for a pointer to a batch that has passed Prepare.
 func (p pointers) prepare(b []byte, h *batch.Header, c *Config, now int64, info *AppendInfo) error {
 	_, err := batch.ParsePointer(b)
 	if err != nil || len(b) != batch.PointerSize || batch.ParseHeader(b, h) != nil {

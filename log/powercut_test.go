@@ -132,7 +132,7 @@ func TestResetToTheBeginning(t *testing.T) {
 	l := openLog(t, s, DefaultConfig(), NopObserver{})
 	mustAppend(t, l, records(nowMs(), "x"), 0)
 	mustFlush(t, l)
-	if err := l.checkpointNow(); err != nil {
+	if err := l.dir().checkpointNow(); err != nil {
 		t.Fatal(err)
 	}
 	broken.Set(vfs.Rule{Ops: vfs.OpRename, Path: "leader-epoch-checkpoint", Err: errors.New("power cut")})
@@ -160,7 +160,7 @@ func TestProducersOfDeletedSegments(t *testing.T) {
 	}
 	base := l.active().Base()
 	next = protocol.Sequence(base)
-	if err := l.truncate(base); err != nil { // the second segment holds plain records alone
+	if err := (truncation{l}).run(base); err != nil { // the second segment holds plain records alone
 		t.Fatal(err)
 	}
 	mustAppend(t, l, records(nowMs(), "plain", "plain"), 0)
@@ -169,7 +169,7 @@ func TestProducersOfDeletedSegments(t *testing.T) {
 		t.Fatal(err)
 	}
 	left := mem.CrashClone(nil, 0)
-	if err := errors.Join(left.Remove(l.snapshotName(base)), vfs.WriteFile(left, l.snapshotName(1), older)); err != nil {
+	if err := errors.Join(left.Remove((snapshotFiles{l}).name(base)), vfs.WriteFile(left, (snapshotFiles{l}).name(1), older)); err != nil {
 		t.Fatal(err)
 	}
 	l = openLog(t, openStore(t, left), c, NopObserver{})
@@ -191,7 +191,7 @@ func TestGapBelowTheLogStart(t *testing.T) {
 	}
 	left := without(t, mem, 1)
 	for base := range protocol.Offset(4) {
-		if err := left.RemoveAll(l.snapshotName(base)); err != nil {
+		if err := left.RemoveAll((snapshotFiles{l}).name(base)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -88,7 +88,7 @@ func TestReadAheadEvictsOnlyWhatCameFromTheDisk(t *testing.T) {
 		if readFirstBatches(); !vfs.Cached(file, 0) {
 			t.Error("records that other readers use were evicted")
 		}
-		if vfs.Uncache(file, 0, l.size()); vfs.Cached(file, 0) {
+		if vfs.Uncache(file, 0, l.LoadedSize()); vfs.Cached(file, 0) {
 			t.Skip("this build or file system does not evict files from the page cache")
 		}
 		p := &l.dir().disk.prefetcher

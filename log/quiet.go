@@ -30,13 +30,14 @@ func (l *Log) rollIfOlder(limitMs, now int64) (rolled bool, err error) {
 	return err == nil, err
 }
 
-// rollForCleaning closes the active segment once segment.ms or max.compaction.lag.ms has passed. A
+// rollIfDue closes the active segment once segment.ms or max.compaction.lag.ms has passed. A
 // full disk is no error, because cleaning the closed segments may free space.
-func (l *Log) rollForCleaning(c *Config, now int64) error {
+func (job compaction) rollIfDue(now int64) error {
+	l := job.log
 	if !l.status.loaded.Load() || l.Err() != nil { // the first retention check loads every log
 		return nil
 	}
-	rolled, err := l.rollIfOlder(l.segmentMs(c), now)
+	rolled, err := l.rollIfOlder(l.segmentMs(job.config), now)
 	if rolled {
 		err = l.Flush() // the cleaner stops at the recovery point
 	}
@@ -58,7 +59,8 @@ func (c *cleaner) removeTombstones(ctx context.Context, l *Log) (worked bool) {
 	if config.Copied() || l.observer.UnderReplicated() { // a mirror's source may keep them for longer
 		return false
 	}
-	d, err := l.cleanable(config, now)
+	job := compaction{l, config}
+	d, err := job.cleanable(now)
 	if err != nil { // dirtiest has reported it
 		return false
 	}
@@ -69,13 +71,13 @@ func (c *cleaner) removeTombstones(ctx context.Context, l *Log) (worked bool) {
 	d.segs, d.end = d.segs[:d.firstNew], segs[d.firstNew].Base()
 	d.from = d.end
 	o := compact.Options{
-		Now: now, MaxDecompressed: batch.MaxDecompressed, Pace: c.store.pace, End: d.end, KeptEnd: l.keptEnd(config),
+		Now: now, MaxDecompressed: batch.MaxDecompressed, Pace: c.store.pace, End: d.end, KeptEnd: job.keptEnd(),
 		Load: (&scanLoader{disk: l.dir().disk}).Load,
 	}
 	horizon, err := compact.NextHorizon(ctx, d.segs, o)
 	if err != nil {
 		if ctx.Err() == nil {
-			c.failed(l, l.cleanFailed(err))
+			c.failed(l, cleanError(err))
 		}
 		return false
 	}
@@ -92,9 +94,9 @@ func (c *cleaner) removeTombstones(ctx context.Context, l *Log) (worked bool) {
 }
 
 // keptEnd returns compact.Options.KeptEnd.
-func (l *Log) keptEnd(c *Config) protocol.Offset {
-	if c.KeepsLastTombstone {
-		return protocol.Offset(l.end.Load())
+func (job compaction) keptEnd() protocol.Offset {
+	if job.config.KeepsLastTombstone {
+		return protocol.Offset(job.log.end.Load())
 	}
 	return 0
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"time"
 
@@ -49,17 +50,21 @@ type recovery struct {
 	cut     int64 // bytes of files that are no longer part of the log
 }
 
-// recover reads what lies past the recovery point, and more where the indexes have to be built anew: see recovery.segment. What lies below was durable: if it is not there, the log
-// is corrupt and stays as it is. The same holds for a bad batch that the high watermark had passed. Above, the log is
-// cut at the first batch that is torn, corrupt or out of place, even if valid ones follow: the kernel writes pages back
+// recover checks the batches past the recovery point, and earlier ones where the indexes must be rebuilt. If a batch
+// below the recovery point or the high watermark is missing or invalid, the log is corrupt and stays as it is.
+// Otherwise it is truncated at the first invalid batch, even if valid ones follow, because the kernel writes pages back
 // in any order.
-func (l *Log) recover(found []*segment.Segment, point protocol.Offset, c *Config) ([]*segment.Segment, protocol.Offset, error) {
+func (ld loader) recover(found []*segment.Segment, point protocol.Offset) ([]*segment.Segment, protocol.Offset, error) {
+	l := ld.log
 	began := time.Now()
-	r := recovery{l: l, c: c, point: point, whole: l.dir().wholeCache(l.tp), epoch: l.epochs.latest(), gapless: l.gapless()}
+	r := recovery{
+		l: l, c: ld.config, point: point, whole: l.dir().wholeCache(l.tp), epoch: l.epochs.latest(),
+		gapless: ld.gapless(),
+	}
 	r.setFloor()
 	checkpointed := slices.Clone(l.epochs.entries)
 	first := max(0, segmentAt(found, point-1))
-	r.rules = segment.Rules{Next: found[first].Base(), Epoch: protocol.NoLeaderEpoch, Contiguous: l.contiguous(c)}
+	r.rules = segment.Rules{Next: found[first].Base(), Epoch: protocol.NoLeaderEpoch, Contiguous: l.contiguous(r.c)}
 	for i := first; i < len(found); i++ {
 		corrupt, err := r.segment(found[i])
 		if err != nil {
@@ -95,6 +100,19 @@ func (l *Log) recover(found []*segment.Segment, point protocol.Offset, c *Config
 	l.dir().logger().Debug("log recovered", slog.String("partition", l.tp.String()), slog.Int64("end", int64(r.rules.Next)), slog.Int64("bytes_read", r.bytes),
 		slog.Int64("bytes_cut", r.cut), slog.Bool("power_cut", !r.whole), slog.Duration("took", time.Since(began)))
 	return found, r.rules.Next, nil
+}
+
+// gapless returns the offset from which each segment must begin where the previous one ends: past the recovery point
+// and the cleaned offset. Without a checkpoint there is no such offset.
+func (ld loader) gapless() protocol.Offset {
+	l := ld.log
+	point, known := l.dir().checkpoints.recoveryPoint(l.tp)
+	if !known {
+		return math.MaxInt64
+	}
+	l.dir().mu.Lock()
+	defer l.dir().mu.Unlock()
+	return max(point, l.dir().checkpoints.cleanerOffsets[l.tp])
 }
 
 // checkPoint fails if a gap in the last segment spans the recovery point. A batch ended there, and the

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/log/vfs"
 )
 
@@ -29,12 +30,7 @@ type removal struct {
 	path string
 }
 
-func (r *removals) wakeUp() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
+func (r *removals) wakeUp() { async.Signal(r.wake) }
 
 // next is the first removal, the zero one if there is none. It is taken if it is due at the given time.
 func (r *removals) next(now time.Time) (first removal, taken bool) {

@@ -89,13 +89,13 @@ func (d *directory) sealLogs(logs []*Log) error {
 			continue
 		}
 		hasFiles = true
-		unchanged := l.Err() == nil && (l.active() == nil || l.untouched())
+		unchanged := l.Err() == nil && (l.active() == nil || sealer{l}.isUnchanged())
 		d.noteSealed(l, unchanged)
 		if unchanged || l.Err() != nil {
 			continue
 		}
 		work = append(work, flush{})
-		if err := l.collectLast(&work[len(work)-1], len(logs) > d.fullSeals); err != nil {
+		if err := (sealer{l}).beginLastFlush(&work[len(work)-1], len(logs) > d.fullSeals); err != nil {
 			work = work[:len(work)-1]
 			d.warnUnsealed(l, err)
 		}
@@ -246,14 +246,17 @@ func (d *directory) rename(names map[protocol.TopicID]string) error {
 // copyCheckpoints makes the checkpoints say about each new name what they say about the old one.
 func (d *directory) copyCheckpoints(plan []renaming) error {
 	d.mu.Lock()
-	points, cleans, highs := withNewNames(d.checkpoints.recoveryPoints, plan), withNewNames(d.checkpoints.cleanerOffsets, plan), withNewNames(d.checkpoints.highWatermarks, plan)
+	points := withNewNames(d.checkpoints.recoveryPoints, plan)
+	cleans := withNewNames(d.checkpoints.cleanerOffsets, plan)
+	highWatermarks := withNewNames(d.checkpoints.highWatermarks, plan)
 	starts := startTables{withNewNames(d.checkpoints.startOffsets.log, plan), withNewNames(d.checkpoints.startOffsets.local, plan)}
 	d.checkpoints.lowered = withNewNames(d.checkpoints.lowered, plan)
 	suspects := withNewNames(d.boot.suspects, plan)
 	d.boot.changed = d.boot.changed || !maps.Equal(suspects, d.boot.suspects)
 	d.boot.suspects = suspects
 	d.mu.Unlock()
-	return errors.Join(d.checkpoints.replaceHighWatermarks(highs), d.checkpoints.writeStarts(starts), d.writeBoot(),
+	return errors.Join(d.checkpoints.replaceHighWatermarks(highWatermarks), d.checkpoints.writeStarts(starts),
+		d.writeBoot(),
 		d.replaceTable(checkpoint.RecoveryPoints, &d.checkpoints.recoveryPoints, points),
 		d.replaceTable(checkpoint.Cleaned, &d.checkpoints.cleanerOffsets, cleans))
 }

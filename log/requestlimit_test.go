@@ -110,7 +110,7 @@ func TestABatchInSeveralRedoEntriesSurvivesWholeOrNotAtAll(t *testing.T) {
 
 	// Only the first frame reaches the disk.
 	disk.Set(vfs.Rule{Ops: vfs.OpWrite, Path: "ottla.redo", Err: syscall.EIO, Short: vfs.Half})
-	torn := l.size()
+	torn := l.LoadedSize()
 	appendAwaited(t, l, 300_000, false)
 	l.RequestFlush()
 	l.dir().store.FlushDue()

@@ -155,8 +155,8 @@ func (r *restarter) replaceFiles(old []*segment.Segment) error {
 		r.forgetOldState,
 		func() error { return r.deleteSegments(old) },
 		l.syncDir,
-		func() error { return l.removeAborted(old) },
-		l.dropAllSnapshots,
+		func() error { return txnIndexes{l}.remove(old) },
+		snapshotFiles{l}.removeAll,
 		l.syncDir,
 		r.addSegment,
 		r.writeProducers,
@@ -203,7 +203,7 @@ func (r *restarter) writeProducers() error {
 		}
 		s.bytes = new(producer.State).AppendSnapshot(nil)
 	}
-	return r.log.writeSnapshots([]snapshot{s})
+	return snapshotFiles{r.log}.write([]snapshot{s})
 }
 
 // complete does everything on disk that the intent file calls for, and removes that file. It sets the old

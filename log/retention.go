@@ -80,7 +80,7 @@ func (r retention) advance() ([]*segment.Segment, error) {
 	if c := l.config.Load(); c.Tiering.Enabled && err == nil {
 		err = localRetention{l, c.Tiering, nowMs()}.advance()
 		if l.start.split() {
-			old = l.releasedSegments(r.belowLocalStart())
+			old = r.released(r.belowLocalStart())
 		}
 	}
 	old, keptErr := pointers{l}.deletable(old)
@@ -265,7 +265,7 @@ func (r retention) belowLocalStart() []*segment.Segment {
 }
 
 // mayDropEarly tells whether segments may go although the checkpoints on disk have the old start offsets.
-// After a crash, a load must not take the log for one that was never durable (see Log.dropHeadless), nor
+// After a crash, a load must not take the log for one that was never durable (see loader.dropHeadless), nor
 // the missing offsets for tiered ones. The metadata log always waits, because a full disk may refuse even
 // the startNote, and the node would then not start.
 func (r retention) mayDropEarly() bool {
@@ -363,7 +363,7 @@ func (r retention) remove(old []*segment.Segment, early bool) error {
 		}
 	}
 	// The next load removes a transaction index without a segment.
-	if err := l.removeAborted(old); !isTransient(err) {
+	if err := (txnIndexes{l}).remove(old); !isTransient(err) {
 		return err
 	}
 	return nil

@@ -20,7 +20,7 @@ var errSegmentsChanged = errors.New("the expired segments were compacted, trunca
 // that are prepared together share one flush.
 func (r retention) prepareSnapshot(old []*segment.Segment) bool {
 	l := r.log
-	err := l.queueSnapshotAfter(old)
+	err := r.queueSnapshotAfter(old)
 	switch {
 	case errors.Is(err, errSegmentsChanged):
 		return false // the next check looks again
@@ -33,7 +33,7 @@ func (r retention) prepareSnapshot(old []*segment.Segment) bool {
 		l.dir().logger().Warn("cannot rebuild a producer snapshot before its segments are deleted",
 			slog.String("partition", l.tp.String()), slog.Any("error", err))
 	}
-	if l.hasPendingSnapshots() {
+	if r.hasPendingSnapshots() {
 		l.dir().flusher.schedule(l, urgent)
 	}
 	return true
@@ -41,42 +41,43 @@ func (r retention) prepareSnapshot(old []*segment.Segment) bool {
 
 // queueSnapshotAfter leaves the snapshot that follows old, the oldest segments, for the next flush, unless it is known
 // to be durable or pending. It rebuilds one that is corrupt, or missing after a crash that followed the roll.
-func (l *Log) queueSnapshotAfter(old []*segment.Segment) error {
+func (r retention) queueSnapshotAfter(old []*segment.Segment) error {
+	l, files := r.log, snapshotFiles{r.log}
 	l.lockIO()
 	defer l.unlockIO()
 	segs, n := *l.segments.Load(), len(old)
-	if l.Err() != nil || !l.holds(old) {
+	if l.Err() != nil || !l.hasClosed(old) {
 		return errSegmentsChanged
 	}
 	base := segs[n].Base()
-	if l.pendingSnapshot(base) != nil {
+	if files.pending(base) != nil {
 		return nil
 	}
-	snapshots, err := l.snapshotOffsets()
+	snapshots, err := files.offsets()
 	if err != nil {
 		return err
 	}
 	var state producer.State
-	from, err := l.stateBefore(snapshots, segs, base, &state)
+	from, err := files.stateBefore(snapshots, segs, base, &state)
 	isDurable := from == base && base > l.snapshots.cachedTo
 	if err != nil || isDurable {
 		return err
 	}
-	if refused := l.refusedSnapshot(segs, from); refused != nil {
+	if refused := files.refused(segs, from); refused != nil {
 		from = segs[0].Base()
 		if err := state.Load(refused); err != nil {
 			return err
 		}
-	} else if l.lacksTieredProducers(segs, snapshots, from) {
+	} else if files.lacksTiered(segs, snapshots, from) {
 		return errors.New("the earlier snapshots are missing too")
 	}
 
-	r := replayer{l: l, state: &state, segs: segs[:n], end: base, contiguous: l.gapFree()}
-	r.in = func(protocol.Offset) abortions { return nil }
+	replay := replayer{l: l, state: &state, segs: segs[:n], end: base, contiguous: l.gapFree()}
+	replay.in = func(protocol.Offset) abortions { return nil }
 	l.unlockIO() // flushes go on while the batches are read
-	err = r.run(from)
+	err = replay.run(from)
 	l.lockIO()
-	if l.Err() != nil || !l.holds(old) {
+	if l.Err() != nil || !l.hasClosed(old) {
 		return errSegmentsChanged
 	}
 	if err != nil {
@@ -89,8 +90,9 @@ func (l *Log) queueSnapshotAfter(old []*segment.Segment) error {
 	return nil
 }
 
-// pendingSnapshot returns the snapshot at offset that the next flush writes, or nil. The caller holds Log.ioLock.
-func (l *Log) pendingSnapshot(offset protocol.Offset) []byte {
+// pending returns the snapshot at offset that the next flush writes, or nil. The caller holds Log.ioLock.
+func (sf snapshotFiles) pending(offset protocol.Offset) []byte {
+	l := sf.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i := slices.IndexFunc(l.pending.snapshots, func(s snapshot) bool { return s.offset == offset })
@@ -100,17 +102,18 @@ func (l *Log) pendingSnapshot(offset protocol.Offset) []byte {
 	return l.pending.snapshots[i].bytes
 }
 
-// refusedSnapshot returns the snapshot at the first segment's base if a full disk has kept it pending, and if no newer
+// refused returns the snapshot at the first segment's base if a full disk has kept it pending, and if no newer
 // one lets a replay begin later, at from. Otherwise it returns nil. The caller holds Log.ioLock.
-func (l *Log) refusedSnapshot(segs []*segment.Segment, from protocol.Offset) []byte {
+func (sf snapshotFiles) refused(segs []*segment.Segment, from protocol.Offset) []byte {
 	if len(segs) == 0 || from > segs[0].Base() {
 		return nil
 	}
-	return l.pendingSnapshot(segs[0].Base())
+	return sf.pending(segs[0].Base())
 }
 
 // hasPendingSnapshots first waits for a flush that has taken the pending snapshots, because that flush may fail.
-func (l *Log) hasPendingSnapshots() bool {
+func (r retention) hasPendingSnapshots() bool {
+	l := r.log
 	l.lockIO()
 	defer l.unlockIO()
 	l.mu.Lock()
@@ -122,7 +125,7 @@ func (l *Log) hasPendingSnapshots() bool {
 // they must be, to make space for the snapshot, which the flusher then retries.
 func (r retention) saveProducers() bool {
 	l := r.log
-	if !l.hasPendingSnapshots() {
+	if !r.hasPendingSnapshots() {
 		return true
 	}
 	err := l.Flush()

@@ -33,8 +33,8 @@ func killBeforeSnapshotSync(t *testing.T, disk *vfs.Mem, isStartCheckpointed boo
 	if isStartCheckpointed {
 		noError(t, l.AdvanceLogStart(1))
 	}
-	noError(t, errors.Join(l.checkpointNow(), disk.Remove(l.snapshotName(1)), l.syncDir()))
-	unsynced, err := disk.Create(l.snapshotName(1))
+	noError(t, errors.Join(l.dir().checkpointNow(), disk.Remove(snapshotFiles{l}.name(1)), l.syncDir()))
+	unsynced, err := disk.Create(snapshotFiles{l}.name(1))
 	noError(t, err)
 	_, err = unsynced.WriteAt(l.producers.AppendSnapshot(nil), 0)
 	noError(t, err)
@@ -100,7 +100,7 @@ func TestATruncationAfterRetentionKeepsTheProducersOfDeletedSegments(t *testing.
 		"the snapshot is in the page cache": func(t *testing.T, disk *vfs.Mem) { killBeforeSnapshotSync(t, disk, false) },
 		"the snapshot is missing": func(t *testing.T, disk *vfs.Mem) {
 			_, l := logWithBatchOfProducer(t, disk, DefaultConfig(), nowMs())
-			noError(t, errors.Join(l.Roll(), l.Flush(), disk.Remove(l.snapshotName(1)), l.syncDir()))
+			noError(t, errors.Join(l.Roll(), l.Flush(), disk.Remove(snapshotFiles{l}.name(1)), l.syncDir()))
 			disk.Kill()
 		},
 	}
@@ -135,8 +135,8 @@ func TestALoadKeepsDeletedSegmentsThatOnlyASnapshotBetweenRollsCovers(t *testing
 	l.captureSnapshot()
 	l.mu.Unlock()
 	mustAppend(t, l, records(nowMs(), "kept"), 0)
-	noError(t, errors.Join(l.Flush(), l.AdvanceLogStart(2), l.checkpointNow()))
-	noError(t, errors.Join(disk.Remove(l.snapshotName(1)), l.syncDir()))
+	noError(t, errors.Join(l.Flush(), l.AdvanceLogStart(2), l.dir().checkpointNow()))
+	noError(t, errors.Join(disk.Remove(snapshotFiles{l}.name(1)), l.syncDir()))
 
 	_, s, l := crashAndOpen(t, disk, DefaultConfig())
 	wantSegments(t, l, 2)
@@ -144,7 +144,7 @@ func TestALoadKeepsDeletedSegmentsThatOnlyASnapshotBetweenRollsCovers(t *testing
 	s.retain()
 	wantSegments(t, l, 1)
 	var state producer.State
-	noError(t, l.readSnapshot(1, &state))
+	noError(t, snapshotFiles{l}.read(1, &state))
 	if state.Len() != 1 {
 		t.Errorf("the rebuilt snapshot has %d producers, want 1", state.Len())
 	}
@@ -189,7 +189,7 @@ func TestRetentionDoesNotRelyOnTheFileThatTheLoadHasRead(t *testing.T) {
 	s := openStore(t, disk)
 	l := openLog(t, s, DefaultConfig(), NopObserver{})
 	noError(t, l.AdvanceLogStart(1))
-	noError(t, vfs.WriteFile(disk, l.snapshotName(1), []byte("corrupt")))
+	noError(t, vfs.WriteFile(disk, snapshotFiles{l}.name(1), []byte("corrupt")))
 	s.retain()
 	wantProducerAfterPowerCut(t, disk, l)
 }
@@ -252,7 +252,7 @@ func compactableLog(t *testing.T, disk *vfs.Mem) (*Store, *Log, Config) {
 func TestRetentionLooksAgainIfCompactionHasReplacedAnExpiredSegment(t *testing.T) {
 	disk := vfs.NewMem()
 	s, l, _ := compactableLog(t, disk)
-	noError(t, errors.Join(disk.Remove(l.snapshotName(3)), l.AdvanceLogStart(3)))
+	noError(t, errors.Join(disk.Remove(snapshotFiles{l}.name(3)), l.AdvanceLogStart(3)))
 	old, err := retention{l}.advance()
 	noError(t, err)
 	cleanNow(t, s)
@@ -270,7 +270,7 @@ func TestALoadKeepsACompactedSegmentThatNoSnapshotCovers(t *testing.T) {
 	disk := vfs.NewMem()
 	s, l, c := compactableLog(t, disk)
 	cleanNow(t, s)
-	noError(t, errors.Join(l.AdvanceLogStart(2), l.checkpointNow(), disk.Remove(l.snapshotName(2)), l.syncDir()))
+	noError(t, errors.Join(l.AdvanceLogStart(2), l.dir().checkpointNow(), disk.Remove(snapshotFiles{l}.name(2)), l.syncDir()))
 
 	_, s, l = crashAndOpen(t, disk, c)
 	wantSegments(t, l, 3)
@@ -292,9 +292,9 @@ func TestALoadEndsATransactionWhoseMarkerRetentionHasDeleted(t *testing.T) {
 	noError(t, errors.Join(l.Append(b.Build(nil), AppendOptions{Unverified: true}, &info), l.Roll()))
 	noError(t, errors.Join(l.EndTransaction(TransactionEnd{ProducerID: 7}, 0, &info), l.Roll()))
 	mustAppend(t, l, keyedBatch(nowMs(), "key", "value"), 0)
-	noError(t, errors.Join(l.Flush(), l.AdvanceLogStart(2), l.checkpointNow()))
+	noError(t, errors.Join(l.Flush(), l.AdvanceLogStart(2), l.dir().checkpointNow()))
 	// A full disk has refused the snapshots, and a power cut keeps the later of two deletions.
-	noError(t, errors.Join(disk.Remove(l.snapshotName(1)), disk.Remove(l.snapshotName(2))))
+	noError(t, errors.Join(disk.Remove(snapshotFiles{l}.name(1)), disk.Remove(snapshotFiles{l}.name(2))))
 	noError(t, errors.Join(disk.Remove((*l.segments.Load())[1].Name()), l.syncDir()))
 
 	for _, segments := range []int{2, 1} { // the second load reads the snapshot that retention has rebuilt

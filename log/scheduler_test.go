@@ -169,15 +169,15 @@ func TestTheWriteBackKeepsUpAndWritesProducerSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := runningLog(t, vfs.NewMem())
 		setRoundTrip(l, time.Millisecond) // PinDisk would leave out the pauses
-		for l.size() < snapshotBytes {
+		for l.LoadedSize() < snapshotBytes {
 			appendAwaited(t, l, 100_000, false)
 			time.Sleep(2 * flushDelay)
 			if left := l.redoOnly(); left > behindPiece {
-				t.Fatalf("%d of %d bytes are only in the redo log", left, l.size())
+				t.Fatalf("%d of %d bytes are only in the redo log", left, l.LoadedSize())
 			}
 		}
 		time.Sleep(longestSpacing) // the snapshot follows the last piece's pause
-		if offsets, err := l.snapshotOffsets(); err != nil || len(offsets) != 1 || offsets[0] != l.LogEndOffset() {
+		if offsets, err := (snapshotFiles{l}).offsets(); err != nil || len(offsets) != 1 || offsets[0] != l.LogEndOffset() {
 			t.Errorf("snapshots at %v (%v), want one at %d", offsets, err, l.LogEndOffset())
 		}
 	})

@@ -325,7 +325,7 @@ func (s *scriptRun) open(a *arguments) (err error) {
 	s.log, s.logs[topic] = l, l
 	s.offsets()
 	if len(s.dirs) > 1 {
-		s.printf("in %s\n", l.Directory())
+		s.printf("in %s\n", l.dir().path)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/log/batch"
 	"ottla/log/segment"
@@ -43,12 +44,7 @@ type scrubber struct {
 }
 
 // wakeUp has the scrubber check the suspect offsets.
-func (s *scrubber) wakeUp() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *scrubber) wakeUp() { async.Signal(s.wake) }
 
 // run checks the logs, one at a time, until ctx ends.
 func (s *scrubber) run(ctx context.Context) {
@@ -176,19 +172,15 @@ func (c logScrub) checkAt(ctx context.Context, at protocol.Offset) error {
 			return nil
 		}
 		i := max(0, segmentAt(segs, at))
-		if err := c.checkOneOf(ctx, segs, i); err != nil || !c.log.replaced(segs[i]) {
+		if err := c.checkOneOf(ctx, segs, i); err != nil {
 			return err
+		}
+		now := *c.log.segments.Load() // compaction, a truncation or a move may have replaced the segment
+		if j := segmentAt(now, segs[i].Base()); j < 0 || now[j] == segs[i] {
+			return nil
 		}
 	}
 	return errJustRolled
-}
-
-// replaced reports whether another segment holds the offsets of s: after compaction, a truncation or a move to
-// another directory.
-func (l *Log) replaced(s *segment.Segment) bool {
-	segs := *l.segments.Load()
-	i := segmentAt(segs, s.Base())
-	return i >= 0 && segs[i] != s
 }
 
 func (c logScrub) checkOneOf(ctx context.Context, segs []*segment.Segment, i int) error {

@@ -45,7 +45,7 @@ func (c logScrub) checkAbortedIndex(s *segment.Segment, next protocol.Offset, ma
 		return err // the index may be intact
 	}
 	if err != nil || indexed != markers {
-		err = l.checkAborted(s, true)
+		err = txnIndexes{l}.check(s, true)
 	}
 	if errors.Is(err, ErrCorrupt) && len(l.corruption.ranges()) > 0 {
 		return nil // the log is reported as corrupt, and another replay would get no further
@@ -77,5 +77,5 @@ func (c logScrub) saveAbortedIndex(s *segment.Segment) {
 		l.dir().logger().Warn("cannot save the transaction index", slog.String("partition", l.tp.String()),
 			slog.Int64("base_offset", int64(s.Base())), slog.Any("error", err))
 	}
-	l.cleanBroke(err)
+	l.dir().failUnlessTransient(err)
 }

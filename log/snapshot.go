@@ -34,10 +34,6 @@ type snapshotState struct {
 // maxSnapshotBytes bounds what is read of one: more than a million producers of one partition.
 const maxSnapshotBytes = 64 << 20
 
-func (l *Log) snapshotName(offset protocol.Offset) string {
-	return path.Join(l.path(), segment.Name(offset, segment.SnapshotSuffix))
-}
-
 // Between rolls a durable log leaves a snapshot whenever it has grown by so many bytes, or so many for each producer: after a crash the batches since the newest one are gone
 // through again, and a snapshot may not cost more than that saves.
 const (
@@ -85,27 +81,37 @@ func (l *Log) captureSnapshot() {
 	l.pending.snapshots = append(l.pending.snapshots, snapshot{offset: end, bytes: l.producers.AppendSnapshot(nil)})
 }
 
-// writeSnapshots makes the files durable, but not their names: the caller, who has Log.ioLock, syncs the directory. The
-// newest takes the place of the one before, unless that stands at a segment's base.
-func (l *Log) writeSnapshots(all []snapshot) error {
+// snapshotFiles reads and writes a log's producer snapshots. Its callers hold Log.ioLock.
+type snapshotFiles struct {
+	log *Log
+}
+
+func (sf snapshotFiles) name(offset protocol.Offset) string {
+	return path.Join(sf.log.path(), segment.Name(offset, segment.SnapshotSuffix))
+}
+
+// write makes the files durable, but not their names: the caller syncs the directory. The newest snapshot replaces the
+// previous one, unless that is at a segment's base.
+func (sf snapshotFiles) write(all []snapshot) error {
+	l := sf.log
 	if len(all) > 0 {
-		if err := l.syncAborted(); err != nil {
+		if err := (txnIndexes{l}).sync(); err != nil {
 			return err
 		}
 	}
 	for _, s := range all {
 		write := vfs.WriteFile
-		if s.isRewrite || s.offset == l.snapshots.newest || l.config.Load().Tiering.Enabled && l.onlySnapshot(s.offset) {
+		if s.isRewrite || s.offset == l.snapshots.newest || l.config.Load().Tiering.Enabled && sf.isOnlySource(s.offset) {
 			write = vfs.ReplaceFile // the records that it stands for may be deleted, or in tiered storage only
 		}
-		if err := write(l.dir().fs, l.snapshotName(s.offset), s.bytes); err != nil {
+		if err := write(l.dir().fs, sf.name(s.offset), s.bytes); err != nil {
 			return err
 		}
 		if s.isRewrite {
 			continue
 		}
 		if l.snapshots.newest < s.offset && !isBase(*l.segments.Load(), l.snapshots.newest) {
-			if err := l.dir().fs.Remove(l.snapshotName(l.snapshots.newest)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if err := l.dir().fs.Remove(sf.name(l.snapshots.newest)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}
@@ -114,16 +120,16 @@ func (l *Log) writeSnapshots(all []snapshot) error {
 	return nil
 }
 
-// onlySnapshot tells whether the snapshot at offset stands for records that are in tiered storage only, so
+// isOnlySource tells whether the snapshot at offset stands for records that are in tiered storage only, so
 // that it cannot be rebuilt from the segments.
-func (l *Log) onlySnapshot(offset protocol.Offset) bool {
-	segs := *l.segments.Load()
-	return len(segs) > 0 && offset == segs[0].Base() && l.start.log() < offset
+func (sf snapshotFiles) isOnlySource(offset protocol.Offset) bool {
+	segs := *sf.log.segments.Load()
+	return len(segs) > 0 && offset == segs[0].Base() && sf.log.start.log() < offset
 }
 
-// snapshotOffsets lists the snapshots on disk, ascending.
-func (l *Log) snapshotOffsets() ([]protocol.Offset, error) {
-	names, err := l.dir().fs.ReadDir(l.path())
+// offsets lists the snapshots on disk, ascending.
+func (sf snapshotFiles) offsets() ([]protocol.Offset, error) {
+	names, err := sf.log.dir().fs.ReadDir(sf.log.path())
 	if err != nil {
 		return nil, err
 	}
@@ -137,15 +143,15 @@ func (l *Log) snapshotOffsets() ([]protocol.Offset, error) {
 	return out, nil
 }
 
-// newestBaseSnapshot returns the offset of the newest snapshot up to limit that stands at the base of one of segs and
+// newestAtBase returns the offset of the newest snapshot up to limit that stands at the base of one of segs and
 // can be loaded, or 0. A power cut may leave a snapshot's name without its contents.
-func (l *Log) newestBaseSnapshot(segs []*segment.Segment, limit protocol.Offset) (protocol.Offset, error) {
-	all, err := l.snapshotOffsets()
+func (sf snapshotFiles) newestAtBase(segs []*segment.Segment, limit protocol.Offset) (protocol.Offset, error) {
+	all, err := sf.offsets()
 	for _, offset := range slices.Backward(all) {
 		if offset > limit || !isBase(segs, offset) {
 			continue
 		}
-		err := l.readSnapshot(offset, new(producer.State))
+		err := sf.read(offset, new(producer.State))
 		if noDescriptor(err) {
 			return 0, err
 		}
@@ -156,14 +162,15 @@ func (l *Log) newestBaseSnapshot(segs []*segment.Segment, limit protocol.Offset)
 	return 0, err
 }
 
-// syncSnapshot makes a snapshot durable that a killed process may have left in the page cache. It writes the bytes
+// sync makes a snapshot durable that a killed process may have left in the page cache. It writes the bytes
 // again, because the kernel does not repeat a write that has failed in an earlier sync.
-func (l *Log) syncSnapshot(offset protocol.Offset) error {
-	b, err := vfs.ReadFile(l.dir().fs, l.snapshotName(offset), maxSnapshotBytes)
+func (sf snapshotFiles) sync(offset protocol.Offset) error {
+	l := sf.log
+	b, err := vfs.ReadFile(l.dir().fs, sf.name(offset), maxSnapshotBytes)
 	if err != nil {
 		return err
 	}
-	f, err := l.dir().fs.Open(l.snapshotName(offset))
+	f, err := l.dir().fs.Open(sf.name(offset))
 	if err != nil {
 		return err
 	}
@@ -176,27 +183,29 @@ func (l *Log) syncSnapshot(offset protocol.Offset) error {
 	return l.syncDir()
 }
 
-// dropAllSnapshots removes every snapshot, durably: of a log without records.
-func (l *Log) dropAllSnapshots() error {
-	all, err := l.snapshotOffsets()
+// removeAll removes every snapshot, durably: of a log without records.
+func (sf snapshotFiles) removeAll() error {
+	all, err := sf.offsets()
 	if err != nil || len(all) == 0 {
 		return err
 	}
 	for _, offset := range all {
-		if err := l.dir().fs.Remove(l.snapshotName(offset)); err != nil {
+		if err := sf.log.dir().fs.Remove(sf.name(offset)); err != nil {
 			return err
 		}
 	}
-	return l.syncDir()
+	return sf.log.syncDir()
 }
 
-// restoreProducers makes the state that before end: the newest good snapshot not beyond it, and the batches since. Snapshots beyond end are removed, and so are those that stand
-// at no segment's base, but for the newest. No append runs meanwhile.
-func (l *Log) restoreProducers(end protocol.Offset) error {
+// restoreProducers rebuilds the producer state at offset end, from the newest valid snapshot up to there and the
+// batches since. It removes the snapshots beyond end, and older ones that are at no segment's base. No append runs
+// meanwhile.
+func (sf snapshotFiles) restoreProducers(end protocol.Offset) error {
+	l := sf.log
 	if sabotage.On(sabotage.ForgetProducers) {
 		return nil
 	}
-	all, err := l.snapshotOffsets()
+	all, err := sf.offsets()
 	if err != nil {
 		return err
 	}
@@ -211,13 +220,13 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 		switch {
 		case offset > end:
 			beyond = true
-			err = l.dir().fs.Remove(l.snapshotName(offset))
+			err = l.dir().fs.Remove(sf.name(offset))
 		case !found:
-			if found, err = l.loadSnapshot(offset, &state); found {
+			if found, err = sf.load(offset, &state); found {
 				from, l.snapshots.newest = offset, offset
 			}
 		case !isBase(segs, offset):
-			err = l.dir().fs.Remove(l.snapshotName(offset))
+			err = l.dir().fs.Remove(sf.name(offset))
 		}
 		if err != nil {
 			return err
@@ -229,7 +238,7 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 			return err
 		}
 	}
-	refused := l.refusedSnapshot(segs, from)
+	refused := sf.refused(segs, from)
 	if refused != nil {
 		from = segs[0].Base()
 		if err := state.Load(refused); err != nil {
@@ -240,11 +249,11 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 		// The markers may have been deleted that ended what the snapshot has open. A transaction that goes on begins anew with its next batch.
 		state.Decided(segs[0].Base())
 	}
-	if from, err = l.readyAborted(segs, all, from, end, &state); err != nil {
+	if from, err = (txnIndexes{l}).truncateForReplay(segs, all, from, end, &state); err != nil {
 		return err
 	}
-	if refused == nil && l.lacksTieredProducers(segs, all, from) {
-		l.missingTieredProducers(segs[0])
+	if refused == nil && sf.lacksTiered(segs, all, from) {
+		sf.missingTiered(segs[0])
 	}
 	if err := l.replay(&state, segs, from, end); err != nil {
 		return err
@@ -258,55 +267,58 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 	return nil
 }
 
-// readyAborted readies the transaction indexes for a replay of what follows from, where state stands. If one is corrupt
-// the replay has to begin before its segment: it returns where, with the state there.
-func (l *Log) readyAborted(segs []*segment.Segment, snapshots []protocol.Offset, from, end protocol.Offset, state *producer.State) (protocol.Offset, error) {
-	if l.status.loaded.Load() {
-		// After a truncation what the indexes say of the rest is right, and readers go by it meanwhile.
-		_, err := l.cutAborted(segs, end)
-		return from, err
-	}
-	for {
-		begin, err := l.cutAborted(segs, from)
-		if err != nil || begin == from {
-			return from, err
-		}
-		if from, err = l.stateBefore(snapshots, segs, begin, state); err != nil {
-			return 0, err
-		}
-	}
-}
-
 func isBase(segs []*segment.Segment, offset protocol.Offset) bool {
 	i := segmentAt(segs, offset)
 	return i >= 0 && segs[i].Base() == offset
 }
 
-// readSnapshot reads and decodes the snapshot at offset.
-func (l *Log) readSnapshot(offset protocol.Offset, into *producer.State) error {
-	b, err := vfs.ReadFile(l.dir().fs, l.snapshotName(offset), maxSnapshotBytes)
+// read reads and decodes the snapshot at offset.
+func (sf snapshotFiles) read(offset protocol.Offset, into *producer.State) error {
+	b, err := vfs.ReadFile(sf.log.dir().fs, sf.name(offset), maxSnapshotBytes)
 	if err != nil {
 		return err
 	}
 	return into.Load(b)
 }
 
-// loadSnapshot reads a snapshot, and discards it if it is invalid. It fails only for lack of a descriptor:
+// load reads a snapshot, and discards it if it is invalid. It fails only for lack of a descriptor:
 // the file may be intact then, and a tiered log has no other source of the state.
-func (l *Log) loadSnapshot(offset protocol.Offset, into *producer.State) (found bool, err error) {
-	err = l.readSnapshot(offset, into)
+func (sf snapshotFiles) load(offset protocol.Offset, into *producer.State) (found bool, err error) {
+	l := sf.log
+	err = sf.read(offset, into)
 	if noDescriptor(err) {
 		return false, err
 	}
 	if err == nil {
 		return true, nil
 	}
-	if l.onlySnapshot(offset) {
-		l.giveUpSnapshot(offset, err)
+	if sf.isOnlySource(offset) {
+		sf.giveUp(offset, err)
 		return false, nil
 	}
 	l.dir().logger().Warn("cannot load producer snapshot; rebuilding producer state from the log",
 		slog.String("partition", l.tp.String()), slog.Int64("offset", int64(offset)), slog.Any("error", err))
-	_ = l.dir().fs.Remove(l.snapshotName(offset)) // it will be met again otherwise: no more than that
+	_ = l.dir().fs.Remove(sf.name(offset)) // it will be met again otherwise: no more than that
 	return false, nil
+}
+
+// stateBefore loads the newest producer snapshot that is not past offset, and returns its offset. Without
+// one it returns the base offset of the first segment.
+func (sf snapshotFiles) stateBefore(
+	snapshots []protocol.Offset, segs []*segment.Segment, offset protocol.Offset, state *producer.State,
+) (protocol.Offset, error) {
+	*state = producer.State{}
+	for _, at := range slices.Backward(snapshots) {
+		if at > offset {
+			continue
+		}
+		found, err := sf.load(at, state)
+		if found && at < segs[0].Base() {
+			state.Decided(segs[0].Base()) // retention may have deleted the markers of its open transactions
+		}
+		if found || err != nil {
+			return at, err
+		}
+	}
+	return segs[0].Base(), nil
 }

@@ -14,7 +14,7 @@ func TestASnapshotThatTheLevel7ReleaseNeverWroteIsNotReported(t *testing.T) {
 	l, c := partlyTiered(t, s)
 	noError(t, errors.Join(l.RestartAt(Restart{Offset: 20}), s.Close()))
 	for range 2 { // the second round follows a rollback
-		noError(t, l.dropAllSnapshots())
+		noError(t, snapshotFiles{l}.removeAll())
 		noError(t, checkpoint.WriteOffsets(mem, "d", localStartsName, offsetTable{l.tp: 20}))
 
 		s = openStore(t, mem)
@@ -23,7 +23,7 @@ func TestASnapshotThatTheLevel7ReleaseNeverWroteIsNotReported(t *testing.T) {
 		noError(t, s.Close())
 		wantLostProducers(t, mem, c, false)
 	}
-	noError(t, l.dropAllSnapshots())
+	noError(t, snapshotFiles{l}.removeAll())
 	wantLostProducers(t, mem, c, true)
 }
 

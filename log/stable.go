@@ -1,7 +1,6 @@
 package log
 
 import (
-	"log/slog"
 	"sync/atomic"
 
 	"ottla/log/batch"
@@ -100,41 +99,4 @@ func (l *Log) endCompactedTransactions() {
 	defer l.mu.Unlock()
 	l.producers.Decided(protocol.Offset(l.cleaning.offset.Load()))
 	l.transactions.update(&l.producers)
-}
-
-// syncAborted makes durable which transactions were aborted: before a producer snapshot that stands for their markers.
-func (l *Log) syncAborted() error {
-	if sabotage.On(sabotage.LoseAborted) {
-		return nil
-	}
-	names := false
-	for _, s := range *l.segments.Load() {
-		created, err := s.SyncAborted()
-		if err != nil {
-			return err
-		}
-		names = names || created || s.HasAborted() // an append or a failed flush may have created the file
-	}
-	if names {
-		return l.dir().fs.SyncDir(l.path()) // one name may survive a crash without the other
-	}
-	return nil
-}
-
-// cutAborted has the segments' indexes forget the transactions whose markers are at offset or behind it. Of one that is
-// corrupt everything has to be learnt again: it returns where the segment begins, else offset.
-func (l *Log) cutAborted(segs []*segment.Segment, offset protocol.Offset) (from protocol.Offset, err error) {
-	for i := max(0, segmentAt(segs, offset)); i < len(segs); i++ {
-		err := segs[i].CutAborted(offset)
-		if isCorruptIndex(err) {
-			l.dir().logger().Warn("transaction index is corrupt; rebuilding it from the log",
-				slog.String("partition", l.tp.String()), slog.Int64("base_offset", int64(segs[i].Base())),
-				slog.Any("error", err))
-			return segs[i].Base(), nil
-		}
-		if err != nil {
-			return 0, err
-		}
-	}
-	return offset, nil
 }

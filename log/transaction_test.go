@@ -44,7 +44,7 @@ func TestAMissingTransactionIndex(t *testing.T) {
 	b.Add(nowMs(), nil, []byte("x"))
 	var info AppendInfo
 	err := l.Append(b.Build(nil), AppendOptions{Unverified: true}, &info)
-	if err := errors.Join(err, l.EndTransaction(TransactionEnd{ProducerID: 7}, 0, &info), l.syncAborted()); err != nil {
+	if err := errors.Join(err, l.EndTransaction(TransactionEnd{ProducerID: 7}, 0, &info), (txnIndexes{l}).sync()); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {

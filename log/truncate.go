@@ -30,7 +30,7 @@ func (l *Log) Truncate(to protocol.Offset) error {
 		if to < l.start.local() { // retention cannot raise it any more
 			return l.resetTo(min(to, l.start.log()))
 		}
-		return l.truncate(to)
+		return truncation{l}.run(to)
 	})
 }
 
@@ -53,14 +53,19 @@ func (l *Log) Follow(epoch protocol.LeaderEpoch) error {
 	return nil
 }
 
+// pauseAppends makes the log refuse appends, or take them again. Only the holder of Log.ioLock may end a pause.
+func (l *Log) pauseAppends(paused bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.appending.paused = paused
+}
+
 // withAppendsPaused runs change under Log.ioLock, and refuses appends meanwhile, so change may be slow. After a failure
 // the files are as a crash would have left them. A lack of space or descriptors then takes the log offline, and any
 // other error its log directory.
 func (l *Log) withAppendsPaused(change func() error) error {
 	l.lockIO()
-	l.mu.Lock()
-	l.appending.paused = true
-	l.mu.Unlock()
+	l.pauseAppends(true)
 	err := l.Err()
 	if err == nil {
 		err = l.leaveRedo()
@@ -80,9 +85,7 @@ func (l *Log) withAppendsPaused(change func() error) error {
 			l.dir().fail(err)
 		}
 	}
-	l.mu.Lock()
-	l.appending.paused = false
-	l.mu.Unlock()
+	l.pauseAppends(false)
 	l.unlockIO()
 	if err != nil {
 		return storageError(err)
@@ -90,45 +93,46 @@ func (l *Log) withAppendsPaused(change func() error) error {
 	return nil
 }
 
-// checkpointNow writes the checkpoints of the log's directory.
-func (l *Log) checkpointNow() error {
-	l.dir().checkpoints.dirty.Store(true)
-	return l.dir().checkpoint()
-}
-
 var errWentOffline = errors.New("the log went offline during its truncation")
 
 // checkpointNewEnd makes the checkpoints promise nothing that the log no longer has. The files may follow only
 // if it succeeds, or a crash would look like corruption. A checkpoint leaves out an offline log.
 func (l *Log) checkpointNewEnd() error {
-	err := l.checkpointNow()
+	err := l.dir().checkpointNow()
 	if err == nil && l.status.offline.Load() != nil {
 		return errWentOffline
 	}
 	return err
 }
 
-// truncate cuts at to, which lies within the log. Segments behind the cut go first, the newest before the others: whatever a crash leaves is a longer prefix.
-func (l *Log) truncate(to protocol.Offset) error {
+// truncation removes the end of a log. It runs inside Log.withAppendsPaused.
+type truncation struct {
+	log *Log
+}
+
+// run truncates the log at offset to, which lies within it. It deletes the later segments first, from the newest on, so
+// that a crash leaves a longer prefix.
+func (t truncation) run(to protocol.Offset) error {
+	l := t.log
 	now := nowMs()
 	segs := *l.segments.Load()
-	i, position, end, err := l.truncationPoint(segs, to)
+	i, position, end, err := t.point(segs, to)
 	if err != nil {
 		return err
 	}
 	kept, dropped := segs[:i+1], segs[i+1:]
 	l.mu.Lock()
 	l.setSegments(slices.Clone(kept)) // readers stay below the new end from here on
-	l.shrink(end)
+	t.lowerEnd(end)
 	l.mu.Unlock()
 	if err := vfs.AwaitSpace(l.checkpointNewEnd, func() error { return l.discard(dropped) }); err != nil {
 		return err
 	}
-	cut, err := l.shorten(kept[i], position, now)
+	cut, err := t.shorten(kept[i], position, now)
 	if err != nil {
 		return err
 	}
-	l.replaceLast(cut)
+	t.replaceLast(cut)
 	done, err := cut.CutOff()
 	if err != nil {
 		return err
@@ -138,12 +142,12 @@ func (l *Log) truncate(to protocol.Offset) error {
 		if err != nil {
 			return err
 		}
-		l.replaceLast(whole)
+		t.replaceLast(whole)
 		l.mu.Lock()
 		l.pending.newFiles = true
 		l.mu.Unlock()
 	}
-	if err := vfs.AwaitSpace(func() error { return l.restoreProducers(end) }); err != nil {
+	if err := vfs.AwaitSpace(func() error { return (snapshotFiles{l}).restoreProducers(end) }); err != nil {
 		return err
 	}
 	l.endCompactedTransactions()
@@ -159,10 +163,11 @@ func (l *Log) truncate(to protocol.Offset) error {
 }
 
 // shorten is Segment.Shorten, but rebuilds a transaction index that cannot be read.
-func (l *Log) shorten(s *segment.Segment, size, nowMs int64) (*segment.Segment, error) {
+func (t truncation) shorten(s *segment.Segment, size, nowMs int64) (*segment.Segment, error) {
+	l := t.log
 	err := s.EachAborted(s.Base(), func(segment.Aborted) bool { return true })
 	if isCorruptIndex(err) {
-		err = l.rebuildAborted(s)
+		err = txnIndexes{l}.rebuild(s)
 	}
 	if err != nil && l.status.offline.Load() != nil {
 		return nil, errWentOffline
@@ -175,8 +180,9 @@ func (l *Log) shorten(s *segment.Segment, size, nowMs int64) (*segment.Segment, 
 
 func (l *Log) syncDir() error { return l.dir().fs.SyncDir(l.path()) }
 
-// replaceLast has another segment stand for the last one.
-func (l *Log) replaceLast(by *segment.Segment) {
+// replaceLast replaces the last segment, and closes the old one.
+func (t truncation) replaceLast(by *segment.Segment) {
+	l := t.log
 	l.mu.Lock()
 	segs := slices.Clone(*l.segments.Load())
 	old := segs[len(segs)-1]
@@ -188,12 +194,13 @@ func (l *Log) replaceLast(by *segment.Segment) {
 	l.recent.drop()
 }
 
-// truncationPoint returns the segment that becomes the last one, its new size, and the new log end
+// point returns the segment that becomes the last one, its new size, and the new log end
 // offset. That is the end of a batch, or at most the log start offset: a log that ended in a gap between
 // cleaned segments would have an end that no follower or consumer could reach.
-func (l *Log) truncationPoint(segs []*segment.Segment, to protocol.Offset) (int, int64, protocol.Offset, error) {
+func (t truncation) point(segs []*segment.Segment, to protocol.Offset) (int, int64, protocol.Offset, error) {
+	l := t.log
 	i := segmentAt(segs, to)
-	position, end, err := l.cutAt(segs[i], to)
+	position, end, err := t.pointIn(segs[i], to)
 	for err == nil && position == 0 && i > 0 && end > l.start.local() && !l.gapFree() {
 		before := segs[i-1]
 		if l.corruption.ranges().among(segs[i-1:i]) != nil {
@@ -208,17 +215,18 @@ func (l *Log) truncationPoint(segs []*segment.Segment, to protocol.Offset) (int,
 	return i, position, end, err
 }
 
-// cutAt is where the batch that holds to begins, and where the one before it ends: in a gap that compaction has left the log then ends before to, at an offset that its files bear out.
-func (l *Log) cutAt(s *segment.Segment, to protocol.Offset) (int64, protocol.Offset, error) {
+// pointIn returns the position of the batch that holds offset to, and the offset at which the batch before it ends. In
+// a gap that compaction has left, that is below to.
+func (t truncation) pointIn(s *segment.Segment, to protocol.Offset) (int64, protocol.Offset, error) {
 	hasCorruption := false
-	for _, bad := range l.corruption.ranges() {
+	for _, bad := range t.log.corruption.ranges() {
 		if bad.Base == s.Base() && bad.From <= to && to < bad.To {
 			return bad.Position, bad.From, nil
 		}
 		hasCorruption = hasCorruption || bad.Base == s.Base()
 	}
 	position, end := s.Size(), to
-	_, err := walkSegment(s, to, l.corruption.ranges().past(s, to), func(c *segment.Cursor) (bool, error) {
+	_, err := walkSegment(s, to, t.log.corruption.ranges().past(s, to), func(c *segment.Cursor) (bool, error) {
 		position, end = c.Position, min(to, c.Header.BaseOffset)
 		return false, nil
 	})
@@ -229,8 +237,9 @@ func (l *Log) cutAt(s *segment.Segment, to protocol.Offset) (int64, protocol.Off
 	return position, end, err
 }
 
-// shrink makes end the log's, whose segments are published. The caller holds mu.
-func (l *Log) shrink(end protocol.Offset) {
+// lowerEnd makes end the log end offset, once the shorter segment list is published. The caller holds Log.mu.
+func (t truncation) lowerEnd(end protocol.Offset) {
+	l := t.log
 	l.end.Store(int64(end))
 	l.durable.Store(min(l.durable.Load(), int64(end)))
 	l.start.truncate(end)
@@ -251,7 +260,7 @@ func (l *Log) discard(segs []*segment.Segment) error {
 			return err
 		}
 	}
-	return l.removeAborted(segs)
+	return txnIndexes{l}.remove(segs)
 }
 
 // remove renames a segment's files, and the producer snapshot at its base, and has them deleted after
@@ -259,33 +268,8 @@ func (l *Log) discard(segs []*segment.Segment) error {
 func (l *Log) remove(s *segment.Segment) error {
 	renamed, err := s.Delete()
 	if err == nil {
-		renamed, err = vfs.Retire(l.dir().fs, renamed, l.snapshotName(s.Base()), segment.DeletedSuffix)
+		renamed, err = vfs.Retire(l.dir().fs, renamed, snapshotFiles{l}.name(s.Base()), segment.DeletedSuffix)
 	}
 	l.dir().removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
-	return err
-}
-
-// removeAborted deletes the transaction indexes of segments that were deleted.
-func (l *Log) removeAborted(segs []*segment.Segment) error {
-	segs = slices.DeleteFunc(slices.Clone(segs), func(s *segment.Segment) bool { return !s.HasAbortedFile() })
-	if len(segs) == 0 {
-		return nil
-	}
-	if err := l.syncDir(); err != nil {
-		return err
-	}
-	for _, s := range segs {
-		if err := l.removeIndex(s); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (l *Log) removeIndex(s *segment.Segment) error {
-	renamed, err := s.DeleteAborted()
-	if err == nil {
-		l.dir().removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
-	}
 	return err
 }

@@ -2,9 +2,6 @@ package log
 
 import "time"
 
-// LoadedSize is Size without loading the log: 0 until it has been used or checked for retention.
-func (l *Log) LoadedSize() int64 { return l.size() }
-
 // DiskUsage is the state of a log directory's file system at the store's last check, which is at most
 // ten seconds old while the disk responds.
 type DiskUsage struct {

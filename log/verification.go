@@ -12,7 +12,7 @@ const (
 	Note    Severity = "note"    // worth knowing, nothing follows
 	Rebuilt Severity = "rebuilt" // a start builds it anew from the records
 	Tail    Severity = "tail"    // a start cuts it off: an unflushed end, which nobody was promised
-	Damage  Severity = "damage"  // records that were durable, or what vouches for them, are not what was written
+	Damage  Severity = "damage"  // records that were durable, or their checkpoints, are not what was written
 )
 
 // Finding is one thing that is not as it should be. Position and Offset are -1 where they say nothing.

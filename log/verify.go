@@ -68,11 +68,11 @@ type verifier struct {
 	dir    string
 	report *Verification
 
-	partitions    []protocol.TopicPartition // with a directory
-	ids           map[protocol.TopicPartition]protocol.TopicID
-	points, highs offsetTable
-	starts        startTables
-	redone        map[string]protocol.Offset // by directory: from where on the next start puts back what is missing
+	partitions             []protocol.TopicPartition // with a directory
+	ids                    map[protocol.TopicPartition]protocol.TopicID
+	points, highWatermarks offsetTable
+	starts                 startTables
+	redone                 map[string]protocol.Offset // by directory: the first offset that a replay restores
 }
 
 // lone tells whether the directory is that of one partition: it has the name of one (as a data directory may have,
@@ -119,7 +119,7 @@ func (v *verifier) directory(alone bool) (err error) {
 	_, err = checkpoint.ReadCleanShutdown(v.fs, v.dir)
 	v.report.Clean = err == nil || errors.Is(err, checkpoint.ErrMalformed)
 	for name, table := range map[string]*offsetTable{
-		checkpoint.RecoveryPoints: &v.points, checkpoint.HighWatermarks: &v.highs,
+		checkpoint.RecoveryPoints: &v.points, checkpoint.HighWatermarks: &v.highWatermarks,
 		checkpoint.LogStarts: &v.starts.log, localStartsName: &v.starts.local,
 	} {
 		if *table, err = checkpoint.ReadOffsets(v.fs, v.dir, name); errors.Is(err, checkpoint.ErrMalformed) {
@@ -196,7 +196,7 @@ func (v *verifier) partition(tp protocol.TopicPartition) error {
 	p.report.Partition, p.report.Findings = tp.String(), []Finding{}
 	_, p.listed = v.ids[tp]
 	if p.listed {
-		p.point, p.floor = v.points[tp], max(v.points[tp], v.highs[tp])
+		p.point, p.floor = v.points[tp], max(v.points[tp], v.highWatermarks[tp])
 		if from, ok := v.redone[tp.String()]; ok {
 			p.point, p.floor = min(p.point, from), min(p.floor, from)
 		}

@@ -133,8 +133,8 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 }
 
 // updateTopic opens the partitions of t that are new here, closes those that went, and tells the others what they are. was is t before, nil if it is new.
-// highs are the high watermarks of replicas that were open under another name.
-func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic, highs map[int32]protocol.Offset) {
+// highWatermarks are those of replicas that were open under another name.
+func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic, highWatermarks map[int32]protocol.Offset) {
 	if m.renames.blocks(t) {
 		return
 	}
@@ -151,8 +151,8 @@ func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic, highs map[i
 		switch p := next[n]; {
 		case here && p == nil:
 			next[n] = m.open(t, int32(n), settings)
-			if next[n] != nil && highs != nil {
-				next[n].highWatermark.Store(int64(highs[int32(n)]))
+			if next[n] != nil && highWatermarks != nil {
+				next[n].highWatermark.Store(int64(highWatermarks[int32(n)]))
 			}
 		case !here && p != nil:
 			m.delete(p)

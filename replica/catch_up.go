@@ -43,11 +43,11 @@ func (f *follower) lag(resp *peer.PartitionResponse) log.Lag {
 // isSpare reports whether a broker's replica is a new one that the ISR does not need. The replacement of a dead
 // broker's replica is needed.
 func isSpare(state *image.Partition, broker protocol.BrokerID) bool {
-	return isCopy(state, broker) && isCalmMove(state)
+	return isCopy(state, broker) && reassignsWithFullISR(state)
 }
 
-// isCalmMove reports whether a partition is being reassigned and has a full ISR meanwhile.
-func isCalmMove(state *image.Partition) bool {
+// reassignsWithFullISR reports whether a partition is being reassigned and has a full ISR meanwhile.
+func reassignsWithFullISR(state *image.Partition) bool {
 	r := state.Reassignment
 	return r != nil && len(state.ISR) >= len(state.Replicas)-len(r.Removing)
 }

@@ -62,7 +62,7 @@ func (p *Partition) DeleteRecordsWith(
 		}
 		p.waiters.Touch()
 		if p.log.Config().UntilFinished { // no caller awaits the followers, and no more records may come
-			p.urge()
+			p.announceLogStart()
 		}
 	}
 	return p.log.LogStartOffset(), nil
@@ -90,7 +90,7 @@ func (p *Partition) AwaitDeleted(before protocol.Offset, done func(error)) {
 	d.all[p] = append(d.all[p], drop{before, done})
 	d.count.Add(1)
 	d.mu.Unlock()
-	p.urge()
+	p.announceLogStart()
 	p.checkDeletions()
 }
 
@@ -189,8 +189,8 @@ func (f *follower) reportedStart() protocol.Offset {
 	return f.savedStart
 }
 
-// urge sends the log start offset to the followers now, and not with the next records.
-func (p *Partition) urge() {
+// announceLogStart sends the log start offset to the followers now, and not with the next records.
+func (p *Partition) announceLogStart() {
 	for _, at := range p.currentSubscribers() {
 		at.subscription.queueOffsets(at)
 		at.subscription.wake()

@@ -16,7 +16,7 @@ func TestDirectoryWithTheNameOfADeletedReplicaOutlivesACrash(t *testing.T) {
 		defer b.stop(t)
 		p := b.leader(t, "t", 0)
 		p.mustAppend(t, 1, -1)
-		dir := path.Join(p.log.Directory(), "t-0")
+		dir := path.Join(b.store.Paths()[0].Path, "t-0")
 		time.Sleep(100 * time.Millisecond)
 		b.store.Checkpoint()
 		b.apply(deletion("t"))

@@ -38,7 +38,7 @@ func (p *Partition) followSourceStart(to protocol.Offset) error {
 	if to = min(to, p.log.HeldFrom()); to <= p.log.LogStartOffset() {
 		return nil
 	}
-	defer p.urge() // no more records may come
+	defer p.announceLogStart() // no more records may come
 	return p.log.AdvanceLogStart(to)
 }
 

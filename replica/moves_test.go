@@ -32,8 +32,8 @@ func TestWhereAReplicaIsToBegin(t *testing.T) {
 	b.apply(deletion("there"))
 	b.apply(topic("there", 1)...)
 	b.apply(topic("absent", 1)...)
-	for name, want := range map[string]string{"there": "second", "absent": "first"} {
-		if got := b.leader(t, name, 0).log.Directory(); got != want {
+	for name, want := range map[string]int{"there": 1, "absent": 0} {
+		if got := b.leader(t, name, 0).log.DirectoryID(); got != store.Directories()[want] {
 			t.Errorf("%s is in %s", name, got)
 		}
 	}

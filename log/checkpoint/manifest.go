@@ -15,7 +15,7 @@ import (
 )
 
 // ManifestName is the file of a log directory that lists the directories of its partitions. A directory that stands
-// there but is not on disk has been lost: its replica must not vouch for anything. A partition that was never written
+// there but is not on disk has been lost: its replica must not acknowledge anything. A partition that was never written
 // has neither.
 const ManifestName = "ottla.folders"
 
@@ -283,7 +283,7 @@ func appendLine(b, changes []byte) []byte {
 	return append(append(b, changes...), '\n')
 }
 
-// compact replaces the file when most of it is history. Without the room for another file it stays as it is.
+// compact replaces the file when most of it is history. Without space for another file it stays as it is.
 func (m *Manifest) compact() error {
 	if m.changes <= 2*len(m.dirs)+slack {
 		return nil
