@@ -46,7 +46,8 @@ func (p *Partition) tableBehind(before protocol.Offset) error {
 	tp := p.log.TopicPartition()
 	return &protocol.TableBehindError{Before: before, Cause: protocol.Errorf(kerr.PolicyViolation,
 		"the Iceberg table lacks records of %s below offset %d, because it is behind or a transaction is open; see "+
-			"`ottla storage status %s`. To give those records up, set the topic's %s to disabled",
+			"`ottla storage status %s`. To give those records up, set the topic's %s to disabled, or add --force to "+
+			"`ottla topic trim`",
 		tp, before, tp.Topic, config.IcebergMode)}
 }
 

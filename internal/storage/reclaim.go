@@ -17,7 +17,7 @@ import (
 	"ottla/internal/storage/status"
 )
 
-const adviceToAcceptLoss = "`ottla storage reclaim --accept-loss` goes on without the objects that it lacks"
+const adviceToAcceptLoss = status.NeedsAcceptLoss + " goes on without the objects that it lacks"
 
 // reclaim takes the store back from a cluster that has stopped, or one that has lost its markers but has this
 // cluster's objects. It only confirms a store that the cluster owns.

@@ -59,7 +59,7 @@ func askToReclaim(ctx context.Context, cl *kgo.Client, ids []int32, op status.Op
 
 // withRecordsAtStake adds to a refusal that names --accept-loss how many records only the store has had.
 func withRecordsAtStake(ctx context.Context, cl *kgo.Client, live []int32, refusal error) error {
-	if !strings.Contains(refusal.Error(), "--accept-loss") {
+	if !strings.Contains(refusal.Error(), status.NeedsAcceptLoss) {
 		return refusal
 	}
 	var records int64

@@ -31,14 +31,11 @@ func checkHeld(layout *storageLayout, brokers trimSurvey, chosen []int32, before
 	return nil
 }
 
-// undecidedTransaction is part of the error of the only hold that a trim ends.
-const undecidedTransaction = "only it tells how a transaction ended"
-
 // planHeld returns the *TrimLoss that ends a partition's wait for an object, or why the trim would not.
 func planHeld(p status.Partition, alone bool, before admin.Position, brokers trimSurvey) error {
 	name := admin.PartitionName(p.Topic, p.Partition)
 	switch {
-	case !strings.Contains(p.Error, undecidedTransaction):
+	case !strings.Contains(p.Error, status.UndecidedTransaction):
 		return fmt.Errorf("cannot delete records of %s until its leader serves clients: %s", name, p.Error)
 	case !alone || before.Text != strconv.FormatInt(p.TieredEnd, 10):
 		return fmt.Errorf("cannot delete these records of %s: it waits for a missing or corrupt object, and "+

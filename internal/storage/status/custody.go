@@ -21,5 +21,13 @@ type Kept struct {
 	Directory string `json:"directory,omitempty"`
 }
 
-// SharedMayRemain is part of a Finding's error about a lost object of a topic that is or was diskless.
-const SharedMayRemain = "the store's shared/ objects may still have its diskless records, so copy those before a trim"
+// Errors reach the tools as text, so a tool tells these cases by a phrase. Brokers of the previous release
+// send the same phrases, which therefore must not change.
+const (
+	// SharedMayRemain is in a Finding's error about a lost object of a topic that is or was diskless.
+	SharedMayRemain = "the store's shared/ objects may still have its diskless records, so copy those before a trim"
+	// UndecidedTransaction is in the Partition.Error of the only hold that a trim ends.
+	UndecidedTransaction = "only it tells how a transaction ended"
+	// NeedsAcceptLoss is in the refusal of a reclaim that would give up objects.
+	NeedsAcceptLoss = "`ottla storage reclaim --accept-loss`"
+)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/storage/object"
+	"ottla/internal/storage/status"
 	"ottla/log/checkpoint"
 	"ottla/log/segment"
 	"ottla/protocol"
@@ -106,7 +107,7 @@ func (p *Partition) prepareTail() func() error {
 			case vital && p.lead.Leader.Log().LogStartOffset() >= last.Next:
 				t.trimmed = true // the operator has deleted the records of every object
 			case vital:
-				return failed(WaitDamaged, fmt.Errorf("%w; only it tells how a transaction ended: put it back, "+
+				return failed(WaitDamaged, fmt.Errorf("%w; "+status.UndecidedTransaction+": put it back, "+
 					"move the leadership to a replica that has the marker, or delete the records before offset %d "+
 					"with `ottla topic trim`, which aborts the rest of that transaction", err, last.Next))
 			case !lastAttempt:
