@@ -17,11 +17,11 @@ import (
 type Description struct {
 	classic.View
 	// Partitions are those that the group has an offset for or that a member of a consumer group has been given, by topic and partition.
-	Partitions []PartitionLag
+	Partitions []partitionLag
 }
 
-// PartitionLag is how far a group is with a partition.
-type PartitionLag struct {
+// partitionLag is how far a group is with a partition.
+type partitionLag struct {
 	protocol.TopicPartition
 	Group     string
 	Owner     string         // member id; empty if nobody has it
@@ -111,18 +111,18 @@ func asClassic(v kind.View) classic.View {
 }
 
 // partitions are what a group has committed, but for topics that were there before another of their name.
-func (s *Shard) partitions(committed protocol.Offset, group string) []PartitionLag {
-	var out []PartitionLag
+func (s *Shard) partitions(committed protocol.Offset, group string) []partitionLag {
+	var out []partitionLag
 	for tp, commit := range s.offsets.All(committed, group) {
 		if id, ok := s.topics.ID(tp.Topic); !ok || commit.Meant(id) {
-			out = append(out, PartitionLag{TopicPartition: tp, Group: group, Committed: commit})
+			out = append(out, partitionLag{TopicPartition: tp, Group: group, Committed: commit})
 		}
 	}
 	slices.SortFunc(out, byPartition)
 	return out
 }
 
-func byPartition(a, b PartitionLag) int {
+func byPartition(a, b partitionLag) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
@@ -137,7 +137,7 @@ func (d *Description) own(members []kind.Member) {
 			n, ok := at[tp]
 			if !ok {
 				n, at[tp] = len(d.Partitions), len(d.Partitions)
-				d.Partitions = append(d.Partitions, PartitionLag{
+				d.Partitions = append(d.Partitions, partitionLag{
 					TopicPartition: tp, Group: d.Group, Committed: offsets.Commit{Offset: protocol.NoOffset},
 				})
 			}

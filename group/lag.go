@@ -105,7 +105,7 @@ type groupLag struct {
 }
 
 // measure fills in End, Records and Age.
-func (c *Coordinator) measure(ctx context.Context, all []PartitionLag, now time.Time) {
+func (c *Coordinator) measure(ctx context.Context, all []partitionLag, now time.Time) {
 	partitions := lagPartitions{}
 	lags := make([]groupLag, len(all))
 	for n := range all {

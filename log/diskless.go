@@ -23,8 +23,8 @@ type Resolver interface {
 // NoPointer is the oldest storage epoch of a log that refers to no shared object.
 const NoPointer batch.StorageEpoch = 1<<31 - 1
 
-// PointerOwner is the part of an Observer for a log that holds pointers.
-type PointerOwner interface {
+// pointerOwner is the part of an Observer for a log that holds pointers.
+type pointerOwner interface {
 	// Resolver returns nil if the broker cannot read shared objects.
 	Resolver() Resolver
 	// AcceptedEpoch returns the oldest storage epoch that a leader may append. It never falls. It is called under

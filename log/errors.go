@@ -12,14 +12,14 @@ import (
 )
 
 var (
-	// ErrLost says that a partition's directory is missing, although this node had made it durable.
-	ErrLost = errors.New("partition directory is missing")
+	// errLost says that a partition's directory is missing, although this node had made it durable.
+	errLost = errors.New("partition directory is missing")
 	// ErrCorrupt says that records that were durable cannot be read any more.
 	ErrCorrupt = errors.New("durable records are corrupt")
-	// ErrMismatch says that log directories do not belong together, or not to this node or cluster.
-	ErrMismatch = errors.New("log directory mismatch; check --data and log.dirs")
-	// ErrOffline says that no log directory is left that can be written to.
-	ErrOffline = errors.New("the last log directory is offline")
+	// errMismatch says that log directories do not belong together, or not to this node or cluster.
+	errMismatch = errors.New("log directory mismatch; check --data and log.dirs")
+	// errOffline says that no log directory is left that can be written to.
+	errOffline = errors.New("the last log directory is offline")
 	// ErrClosed says that the log was closed or deleted.
 	ErrClosed = errors.New("log is closed")
 )

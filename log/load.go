@@ -90,7 +90,7 @@ func (ld loader) loadFiles() (err error) {
 	found, restarting, err := ld.findSegments()
 	if errors.Is(err, fs.ErrNotExist) {
 		if l.dir().manifest.has(l.tp) {
-			return fmt.Errorf("%s: %w", l.path(), ErrLost)
+			return fmt.Errorf("%s: %w", l.path(), errLost)
 		}
 		return nil // never written to
 	}

@@ -86,7 +86,7 @@ func TestScrubMissesFiles(t *testing.T) {
 			}
 			time.Sleep(2 * time.Minute)
 			synctest.Wait()
-			if !errors.Is(l.Corruption(), ErrCorrupt) && !errors.Is(l.Corruption(), ErrLost) || len(m.offline) != 1 {
+			if !errors.Is(l.Corruption(), ErrCorrupt) && !errors.Is(l.Corruption(), errLost) || len(m.offline) != 1 {
 				t.Errorf("%s: %v, offline %v", name, l.Corruption(), m.offline)
 			}
 		})

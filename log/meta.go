@@ -7,23 +7,13 @@ import (
 	"ottla/protocol"
 )
 
-// Meta is what the directories belong to, with the id of the first one; false before Format.
-func (s *Store) Meta() (checkpoint.Meta, bool) {
-	for _, d := range s.dirs {
-		if d.meta.ClusterID != "" {
-			return d.meta, true
-		}
-	}
-	return checkpoint.Meta{}, false
-}
-
-// Format binds the directories that are new to a cluster and a node, and gives them ids: the first one the given id, if it has none. Directories that are bound already must agree: else ErrMismatch, and nothing is
+// Format binds the directories that are new to a cluster and a node, and gives them ids: the first one the given id, if it has none. Directories that are bound already must agree: else errMismatch, and nothing is
 // changed. It may be called at every start.
 func (s *Store) Format(clusterID string, node protocol.BrokerID, first protocol.DirectoryID) error {
 	for _, d := range s.dirs {
 		if d.meta.ClusterID != "" && (d.meta.ClusterID != clusterID || d.meta.NodeID != node) {
 			return fmt.Errorf("log directory %s belongs to cluster %s, node %d, not to cluster %s, node %d: %w", d.path,
-				d.meta.ClusterID, d.meta.NodeID, clusterID, node, ErrMismatch)
+				d.meta.ClusterID, d.meta.NodeID, clusterID, node, errMismatch)
 		}
 	}
 	for i, d := range s.dirs {

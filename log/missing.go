@@ -33,7 +33,7 @@ func (c logScrub) missing(segs []*segment.Segment) error {
 	}
 	entries, err := l.dir().fs.ReadDir(l.path())
 	if errors.Is(err, fs.ErrNotExist) && len(segs) > 0 {
-		return fmt.Errorf("%s: %w", l.path(), ErrLost)
+		return fmt.Errorf("%s: %w", l.path(), errLost)
 	}
 	if err != nil {
 		return nil // whoever has something to do there will meet it as well

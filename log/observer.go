@@ -13,7 +13,7 @@ type Observer interface {
 	Events
 	Replication
 	Keeper
-	PointerOwner
+	pointerOwner
 }
 
 // Events tell the owner what has happened to its log. The goroutine that has flushed it or found the fault calls them.

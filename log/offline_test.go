@@ -78,7 +78,7 @@ func TestOneDirectoryFailsTheOtherGoesOn(t *testing.T) {
 		faulty.Set(vfs.Rule{Ops: vfs.OpSync, Err: syscall.EIO})
 		mustAppend(t, b, records(0, "d"), 0)
 		_ = b.Flush()
-		if err := <-ended; !errors.Is(err, ErrOffline) || !errors.Is(err, syscall.EIO) {
+		if err := <-ended; !errors.Is(err, errOffline) || !errors.Is(err, syscall.EIO) {
 			t.Errorf("%+v: Run ended with %v", fault, err)
 		}
 		if lost.last() >= 0 || lost.told() != 1 {

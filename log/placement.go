@@ -104,7 +104,7 @@ func (p *placement) newest(known protocol.DirectoryID, tp protocol.TopicPartitio
 	if len(found) > 1 && current.meta.DirectoryID != known {
 		return nil, storageError(fmt.Errorf(
 			"the partition is in both %s and %s, and the cluster metadata names neither: %w", found[0].path,
-			found[1].path, ErrMismatch))
+			found[1].path, errMismatch))
 	}
 	for _, d := range append(found, lost...) {
 		if d != current {

@@ -56,7 +56,7 @@ func TestAPartitionIsWhereItIsKnownToBe(t *testing.T) {
 
 	disk.Set()
 	s = open()
-	if _, err := s.Open(tp, protocol.TopicID{1}, DefaultConfig(), NopObserver{}); !errors.Is(err, ErrMismatch) {
+	if _, err := s.Open(tp, protocol.TopicID{1}, DefaultConfig(), NopObserver{}); !errors.Is(err, errMismatch) {
 		t.Errorf("opened one of two: %v", err)
 	}
 	if l = in(s, ids[0]); l.LogEndOffset() != 2 {

@@ -97,7 +97,7 @@ func (p pointers) end() (protocol.Offset, error) {
 }
 
 // OldestPointer returns the oldest storage epoch that the log refers to from the tiered end on, or NoPointer. A
-// leader's pointer that it does not see is checked against PointerOwner.AcceptedEpoch after the call has begun.
+// leader's pointer that it does not see is checked against pointerOwner.AcceptedEpoch after the call has begun.
 //
 // Pointers below the log start offset count too, because a crash or another leader may lower that. The tiered end
 // follows it once it is committed.

@@ -191,10 +191,10 @@ func (s *Store) check() error {
 		}
 		if d.meta.ClusterID != first.meta.ClusterID || d.meta.NodeID != first.meta.NodeID {
 			return fmt.Errorf("%s belongs to cluster %s, node %d, but %s belongs to cluster %s, node %d: %w",
-				first.path, first.meta.ClusterID, first.meta.NodeID, d.path, d.meta.ClusterID, d.meta.NodeID, ErrMismatch)
+				first.path, first.meta.ClusterID, first.meta.NodeID, d.path, d.meta.ClusterID, d.meta.NodeID, errMismatch)
 		}
 		if d.meta.DirectoryID == first.meta.DirectoryID {
-			return fmt.Errorf("%s and %s have the same directory id %s: %w", first.path, d.path, d.meta.DirectoryID, ErrMismatch)
+			return fmt.Errorf("%s and %s have the same directory id %s: %w", first.path, d.path, d.meta.DirectoryID, errMismatch)
 		}
 	}
 	return nil
@@ -323,7 +323,7 @@ func (s *Store) RunFlush() {
 
 // Run flushes, retains, compacts, checkpoints and removes until ctx ends; it watches the disks. It is called once.
 //
-// Errors: ErrOffline when the last directory has failed; there is nothing left to run for.
+// Errors: errOffline when the last directory has failed; there is nothing left to run for.
 func (s *Store) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -359,7 +359,7 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 	wg.Wait()
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrOffline, err)
+		return fmt.Errorf("%w: %w", errOffline, err)
 	}
 	return nil
 }

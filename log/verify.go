@@ -184,7 +184,7 @@ func (v *verifier) partitionDirs(alone bool) error {
 	for _, f := range listed {
 		v.ids[f.Partition] = f.ID
 		if !alone && !slices.Contains(v.partitions, f.Partition) {
-			v.found(Damage, f.Partition.String(), "%v, although the manifest lists it", ErrLost)
+			v.found(Damage, f.Partition.String(), "%v, although the manifest lists it", errLost)
 		}
 	}
 	return nil

@@ -197,7 +197,7 @@ func (c *cluster) unregisterController(l line, _ []line) string {
 }
 
 func (c *cluster) raiseFormat(line, []line) string {
-	rs := RaiseFormat(c.live)
+	rs := raiseFormat(c.live)
 	c.write(rs)
 	return printRecords(rs)
 }

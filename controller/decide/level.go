@@ -27,11 +27,11 @@ func Founding() map[string]int16 {
 	return levels
 }
 
-// RaiseFormat returns the records that finalize an upgrade, or nil if there is nothing to finalize.
+// raiseFormat returns the records that finalize an upgrade, or nil if there is nothing to finalize.
 // They raise ottla.metadata to the highest level that all registered nodes support, including nodes
 // that are down, and turn on the features that come with the new levels. A feature that came with an
 // earlier level stays as an administrator has set it.
-func RaiseFormat(v *image.Image) []*record.Record {
+func raiseFormat(v *image.Image) []*record.Record {
 	level := commonLevel(v, record.Feature, record.MaxLevel)
 	if level <= v.MetadataLevel() || len(v.Brokers())+len(v.Controllers()) == 0 {
 		return nil

@@ -80,7 +80,7 @@ func ReviewUpgrade(static map[string]string, v *image.Image, now time.Time) (_ [
 	case len(fencedBrokers(v)) > 0: // it may be down because of the upgrade, or on its way back
 		return nil, time.Time{}
 	}
-	return slices.Concat(RaiseFormat(v), restartOffsetRetention(v, level, now), dropImpliedMinISR(v, level)), time.Time{}
+	return slices.Concat(raiseFormat(v), restartOffsetRetention(v, level, now), dropImpliedMinISR(v, level)), time.Time{}
 }
 
 // restartOffsetRetention returns the records that go with raising ottla.metadata to level. They give idle groups a

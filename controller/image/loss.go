@@ -40,8 +40,8 @@ func (i *Image) LossRecords(t *Topic, partition int32) []*record.Record {
 	return i.ownerRecords(t.Name, lossName(partition), strconv.Itoa(int(t.Partitions[partition].LeaderEpoch)+1))
 }
 
-// ForgetLossRecords returns the records that undo all LossRecords of a topic.
-func (i *Image) ForgetLossRecords(topic string) (records []*record.Record) {
+// forgetLossRecords returns the records that undo all LossRecords of a topic.
+func (i *Image) forgetLossRecords(topic string) (records []*record.Record) {
 	for _, name := range slices.Sorted(maps.Keys(i.Config(internalScope, topic))) {
 		if strings.HasPrefix(name, lossPrefix) {
 			records = append(records, i.ownerRecords(topic, name, "")...)

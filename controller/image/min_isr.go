@@ -27,13 +27,13 @@ const (
 )
 
 // ConfiguredMinISR returns the argument of Partition.MinISR for a topic: its own min.insync.replicas, else the
-// cluster's, else StaticMinISR, else the default.
+// cluster's, else staticMinISR, else the default.
 func (i *Image) ConfiguredMinISR(topic string) int {
 	v := config.Values{Override: i.Config(config.Topic, topic), DynamicDefault: i.Config(config.Broker, "")}
 	if v.IsSet(MinISRConfig) {
 		return int(v.Int(MinISRConfig))
 	}
-	if static := i.StaticMinISR(); static > 0 {
+	if static := i.staticMinISR(); static > 0 {
 		return static
 	}
 	return i.unsetMinISR()
@@ -91,7 +91,7 @@ func (i *Image) WithMinISR(d *config.Definition, v config.Values, factor int) (*
 		return d, v
 	}
 	v.Static, v.DynamicBroker = nil, nil
-	if static := i.StaticMinISR(); static > 0 {
+	if static := i.staticMinISR(); static > 0 {
 		v.Static = map[string]string{MinISRConfig: strconv.Itoa(static)}
 	}
 	if i.unsetMinISR() == DefaultMinISR {
@@ -101,15 +101,15 @@ func (i *Image) WithMinISR(d *config.Definition, v config.Values, factor int) (*
 	return d, v
 }
 
-// StaticMinISR returns the highest min.insync.replicas in the nodes' properties, or 0 if none sets it.
-func (i *Image) StaticMinISR() (highest int) {
+// staticMinISR returns the highest min.insync.replicas in the nodes' properties, or 0 if none sets it.
+func (i *Image) staticMinISR() (highest int) {
 	for _, value := range i.Config(internalScope, staticMinISRs) {
 		highest = max(highest, storedNumber(value))
 	}
 	return highest
 }
 
-// StaticMinISRNodes returns the nodes that count for StaticMinISR, in a fixed order.
+// StaticMinISRNodes returns the nodes that count for staticMinISR, in a fixed order.
 func (i *Image) StaticMinISRNodes() (ids []protocol.BrokerID) {
 	for _, name := range slices.Sorted(maps.Keys(i.Config(internalScope, staticMinISRs))) {
 		ids = append(ids, protocol.BrokerID(storedNumber(name)))
@@ -152,5 +152,5 @@ func (i *Image) HasImpliedMinISR() bool {
 		return false
 	}
 	stored := int(v.Int(MinISRConfig))
-	return stored == 1 || stored == i.StaticMinISR()
+	return stored == 1 || stored == i.staticMinISR()
 }

@@ -28,13 +28,13 @@ type Observer interface {
 // Quorum is this node's member of the metadata quorum; see controller.Controller.
 type Quorum interface {
 	Metadata
-	Leadership
-	Raft
-	Authority
+	leadership
+	raft
+	authority
 }
 
-// Leadership tells who leads the metadata quorum, and gives the leadership up.
-type Leadership interface {
+// leadership tells who leads the metadata quorum, and gives the leadership up.
+type leadership interface {
 	RaftID() uint64
 	// Leader is the raft id of the leader, or 0 if none is known.
 	Leader() uint64
@@ -45,8 +45,8 @@ type Leadership interface {
 	HearsMajority() bool
 }
 
-// Raft receives raft messages and reports about their delivery. No method blocks.
-type Raft interface {
+// raft receives raft messages and reports about their delivery. No method blocks.
+type raft interface {
 	// Applied is the state in the local log. Unlike Image, it exists before the node has caught up.
 	Applied() *image.Image
 	Receive(*quorum.Message)
@@ -56,8 +56,8 @@ type Raft interface {
 	Forget(raftID uint64)
 }
 
-// Authority is what only the active controller can do.
-type Authority interface {
+// authority is what only the active controller can do.
+type authority interface {
 	// Decide is Submit without forwarding: a node that does not lead answers NOT_CONTROLLER.
 	Decide(by protocol.Caller, req kmsg.Request, done func(kmsg.Response, error))
 	// Lost reports that the process of a broker has exited, so that it is fenced at once.

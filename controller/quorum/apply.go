@@ -14,7 +14,7 @@ func (q *Machine) apply(e *pb.Entry) error {
 	switch e.GetType() {
 	case pb.EntryNormal:
 		if p := q.queue.proposedAt(e.GetIndex()); p != nil && p.confChange {
-			p.err = ErrChanging // raft had another change in progress, and has put an empty entry in this one's place
+			p.err = errChanging // raft had another change in progress, and has put an empty entry in this one's place
 		}
 	case pb.EntryConfChange:
 		var change pb.ConfChange

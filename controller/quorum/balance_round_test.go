@@ -20,7 +20,7 @@ func TestARoundOfBalancingOutlastsItsCopies(t *testing.T) {
 		a.serve(id + 1)
 	}
 	a.place("t", 6, 1, 2, 3)
-	a.run(int((patience + 15*time.Second) / Tick)) // no follower catches up
+	a.run(int((patience + 15*time.Second) / tick)) // no follower catches up
 	if copied := a.held(4) + a.held(5) + a.held(6); copied != 6 {
 		t.Fatalf("%d replicas are being copied, want one of each partition", copied)
 	}

@@ -17,7 +17,7 @@ type budget struct {
 // resetBudget follows a full and slow Ready with a short one that sends heartbeats. Raft sends them with every fourth
 // tick, and a Ready counts as one tick however long it takes, so a few slow ones in a row would start an election.
 func (q *Machine) resetBudget(now time.Time) {
-	heartbeatsOnly := q.leads && q.budget.workLeft && !q.budget.heartbeatsOnly && now.Sub(q.now) >= Tick
+	heartbeatsOnly := q.leads && q.budget.workLeft && !q.budget.heartbeatsOnly && now.Sub(q.now) >= tick
 	q.now, q.budget = now, budget{heartbeatsOnly: heartbeatsOnly}
 	if heartbeatsOnly {
 		q.queue.openRound()

@@ -207,7 +207,7 @@ func (c *cluster) run(ticks int) {
 	c.t.Helper()
 	for range ticks {
 		c.deliver()
-		c.now = c.now.Add(Tick)
+		c.now = c.now.Add(tick)
 		for _, n := range c.up() {
 			n.Expire(c.now)
 			n.turn()
@@ -222,7 +222,7 @@ func (c *cluster) run(ticks int) {
 // until runs until f holds; two minutes have to be enough.
 func (c *cluster) until(what string, f func() bool) {
 	c.t.Helper()
-	for range int(2 * time.Minute / Tick) {
+	for range int(2 * time.Minute / tick) {
 		c.run(1)
 		if f() {
 			return

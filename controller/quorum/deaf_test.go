@@ -22,7 +22,7 @@ func TestAPatientLeaderThatHearsNothingFencesNoBrokerAndSoonStepsDown(t *testing
 	deaf := c.leader()
 	deaf.election.patience = maxPatience
 	c.lose = func(_, to *node, _ *Message) bool { return to == deaf }
-	c.run(int(c.session / Tick))
+	c.run(int(c.session / tick))
 	if deaf.HearsMajority() {
 		t.Error("the leader takes its majority for granted after a whole session")
 	}

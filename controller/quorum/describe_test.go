@@ -27,7 +27,7 @@ func (c *cluster) rough(p *kmsg.DescribeQuorumResponseTopicPartition) string {
 			return "-"
 		case age < 0:
 			return "in the future"
-		case age <= 3*heartbeatTicks*Tick.Milliseconds():
+		case age <= 3*heartbeatTicks*tick.Milliseconds():
 			return "fresh"
 		case age >= 1000:
 			return "stale"

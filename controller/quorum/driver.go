@@ -86,7 +86,7 @@ func (r *raftDriver) scheduleTick(now time.Time) {
 	case r.Alone():
 		r.nextTick = time.Time{}
 	case r.nextTick.IsZero():
-		r.nextTick = now.Add(Tick)
+		r.nextTick = now.Add(tick)
 	}
 }
 
@@ -99,7 +99,7 @@ func (r *raftDriver) checkAcknowledged(heartbeat *pb.Message) error {
 	}
 	return fmt.Errorf("%w (the log ends at offset %d, the quorum expects %d). "+
 		"Start the node with an empty data directory, its node id and --join; it is then refilled from the others",
-		ErrOldCopy, last, heartbeat.GetCommit())
+		errOldCopy, last, heartbeat.GetCommit())
 }
 
 // Step takes a message whose sender the transport has verified. It ignores one that is for another node.

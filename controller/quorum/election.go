@@ -22,7 +22,7 @@ const (
 	// sickPatience is the least patience while the next failure would make the quorum depend on a sick voter.
 	sickPatience = 8
 	// stableTicks is how long a node follows one leader before it forgets its patience.
-	stableTicks = uint64(10 * time.Second / Tick)
+	stableTicks = uint64(10 * time.Second / tick)
 )
 
 // election is this node's part in choosing the active controller.
@@ -62,7 +62,7 @@ func (q *Machine) followerPatience() uint64 {
 }
 
 // patienceFor returns the patience that lasts for at least twice the given time.
-func patienceFor(took time.Duration) uint64 { return uint64(2*max(took, 0)/(electionTicks*Tick)) + 1 }
+func patienceFor(took time.Duration) uint64 { return uint64(2*max(took, 0)/(electionTicks*tick)) + 1 }
 
 // noteState doubles the patience of a candidate that has timed out, and of a leader that has lost its majority.
 func (q *Machine) noteState(state raft.StateType) {

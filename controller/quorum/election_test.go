@@ -39,7 +39,7 @@ func (c *cluster) slowDown(n *node, ticks int) *slowDisk {
 
 func (d *slowDisk) tick() {
 	c := d.c
-	c.now = c.now.Add(Tick)
+	c.now = c.now.Add(tick)
 	d.busy = max(d.busy-1, 0)
 	if d.busy == 0 {
 		c.queue, d.out = append(c.queue, d.out...), nil
@@ -69,7 +69,7 @@ func TestElectionsBackOffUntilASlowVoterAnswersInTime(t *testing.T) {
 		for n := range 5 {
 			var a *answer
 			for ticks := 0; a == nil || a.resp == nil; ticks++ {
-				if ticks > int(2*time.Minute/Tick) {
+				if ticks > int(2*time.Minute/tick) {
 					t.Fatalf("seed %d: change %d is never committed", seed, n)
 				}
 				if l := c.leader(); l != nil && (a == nil || a.err != nil) {

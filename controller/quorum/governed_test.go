@@ -64,7 +64,7 @@ func (f *faults) step() {
 	case 5:
 		f.wipe(n)
 	case 6: // replaced is who is down, or cut off
-		c.run(int(11 * time.Minute / Tick))
+		c.run(int(11 * time.Minute / tick))
 	}
 	c.run(f.dice.IntN(60))
 	f.change()

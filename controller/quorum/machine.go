@@ -20,8 +20,8 @@ var ErrOtherCluster = errors.New("the metadata belongs to another cluster")
 // ErrNotController says that this node is not the active controller. What it has already proposed may still commit.
 var ErrNotController = protocol.Errorf(kerr.NotController, "%s", kerr.NotController.Description)
 
-// ErrOldCopy says that the directory lacks entries that this node has acknowledged.
-var ErrOldCopy = errors.New("the metadata log is missing entries that this node has acknowledged: " +
+// errOldCopy says that the directory lacks entries that this node has acknowledged.
+var errOldCopy = errors.New("the metadata log is missing entries that this node has acknowledged: " +
 	"the data directory was restored from an old copy, or the disk lost synced writes")
 
 // Message is a Raft message between members.
@@ -149,7 +149,7 @@ func (q *Machine) Expire(now time.Time) {
 	if q.nextTick.IsZero() || now.Before(q.nextTick) {
 		return
 	}
-	q.nextTick = now.Add(Tick)
+	q.nextTick = now.Add(tick)
 	q.ticks++
 	q.tickRaft()
 	q.reads.expire(q.ticks)

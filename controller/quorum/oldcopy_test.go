@@ -29,7 +29,7 @@ func TestAnOldCopyOfTheFolderIsRefused(t *testing.T) {
 		return true
 	}
 	c.run(2 * heartbeatTicks)
-	if !errors.Is(err, ErrOldCopy) {
+	if !errors.Is(err, errOldCopy) {
 		t.Errorf("a node with an old copy of its folder goes on: %v", err)
 	}
 }

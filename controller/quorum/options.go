@@ -70,7 +70,7 @@ func (o *Options) setDefaults() {
 
 // Raft's timers. A silent leader is missed after 400 to 800 ms.
 const (
-	Tick           = 25 * time.Millisecond
+	tick           = 25 * time.Millisecond
 	heartbeatTicks = 4
 	electionTicks  = 16
 )

@@ -52,7 +52,7 @@ func (a *arranged) fall(id protocol.BrokerID) {
 // pass lets time pass in which followers catch up at once.
 func (a *arranged) pass(d time.Duration, each func()) {
 	a.t.Helper()
-	for range int(d / Tick) {
+	for range int(d / tick) {
 		a.run(1)
 		for topic := range a.leader().shown.Topics() {
 			for n := range topic.Partitions {
@@ -168,7 +168,7 @@ func TestLeadershipsAreGivenBack(t *testing.T) {
 		began := a.now
 		a.serve(2)
 		for was := 0; was < 30; {
-			a.pass(Tick, nil)
+			a.pass(tick, nil)
 			led := a.led(2)
 			if led > was+preferredPerStep {
 				t.Fatalf("%d leaderships are given back at once", led-was)

@@ -70,7 +70,7 @@ func TestGrowthIsPlannedFromTheRegistrationUntilItHasFinished(t *testing.T) {
 	a.expectPlanned("growth 12: node 2, which is to take replicas, is down")
 	a.serveAll(3)
 	a.expectPlanned("growth 12: node 2, which is to take replicas, has only just come into service")
-	a.run(int((warmUp + placementPause) / Tick))
+	a.run(int((warmUp + placementPause) / tick))
 	a.expectPlanned("growth 2: the controller copies only a few replicas at a time")
 	a.expectPlanned("is copying")
 	finished := false
@@ -227,6 +227,6 @@ func TestAChangeOfVotersNamesTheControllerThatDoesNotAnswer(t *testing.T) {
 	third := c.add(true)
 	third.kill()
 	c.register(third)
-	c.run(int(2 * time.Second / Tick))
+	c.run(int(2 * time.Second / tick))
 	c.expectPlanned("voters 0: node 3, which is to become a voter, does not answer")
 }

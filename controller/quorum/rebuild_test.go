@@ -32,7 +32,7 @@ func TestUncommittedFencingStartsNoRebuildTimer(t *testing.T) {
 	c.until("the others have a leader", func() bool { return c.leader() != nil && c.leader() != first })
 	c.lose = nil
 	c.until("the old leader has caught up", c.level)
-	c.run(int(time.Minute / Tick))
+	c.run(int(time.Minute / tick))
 	if first.shown.Broker(2).Fenced {
 		t.Fatal("the fencing has been committed")
 	}

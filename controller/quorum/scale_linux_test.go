@@ -106,7 +106,7 @@ func TestAHeartbeatRoundGrowsWithTheBrokers(t *testing.T) {
 		t.Errorf("%d messages and %d entries, want at most %d and none", c.messages, c.entries, most)
 	}
 	for _, m := range f.active.Status().Members {
-		if m.Silent > heartbeatTicks*Tick || !m.Caught {
+		if m.Silent > heartbeatTicks*tick || !m.Caught {
 			t.Errorf("member is out of contact: %+v", m)
 		}
 	}
@@ -196,6 +196,6 @@ func TestSlowTurnsInARowSendHeartbeats(t *testing.T) {
 		if brief := turn%2 == 1; decided > 5 || brief != (decided == 0) || (brief && len(f.queue) == 0) {
 			t.Fatalf("turn %d has decided %d requests and sent %d messages", turn, decided, len(f.queue))
 		}
-		f.now = f.now.Add(heartbeatTicks * Tick)
+		f.now = f.now.Add(heartbeatTicks * tick)
 	}
 }

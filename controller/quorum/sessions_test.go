@@ -71,7 +71,7 @@ func TestSilentBrokersAreFenced(t *testing.T) {
 			for _, n := range beating {
 				c.beat(n, epochs[n])
 			}
-			c.run(int(session / 4 / Tick))
+			c.run(int(session / 4 / tick))
 		}
 	}
 	two, three := c.nodes[1], c.nodes[2]
@@ -177,7 +177,7 @@ func TestRepeatedPausesKeepNoDeadBrokerInService(t *testing.T) {
 	for _, pause := range []time.Duration{1100 * time.Millisecond, 2500 * time.Millisecond} {
 		n, _ := soleVoterWithBrokers(t)
 		for range 6 {
-			n.c.now = n.c.now.Add(pause - Tick)
+			n.c.now = n.c.now.Add(pause - tick)
 			n.c.run(1)
 		}
 		if !n.shown.Broker(2).Fenced {
@@ -190,7 +190,7 @@ func TestAnIdleSoleVoterFencesAfterOneSession(t *testing.T) {
 	n, _ := soleVoterWithBrokers(t)
 	for began := n.c.now; !n.shown.Broker(2).Fenced; {
 		n.c.now = n.Deadline().Add(time.Millisecond)
-		if waited := n.c.now.Sub(began); waited > n.c.session+Tick {
+		if waited := n.c.now.Sub(began); waited > n.c.session+tick {
 			t.Fatalf("a silent broker is in service after %v", waited)
 		}
 		n.Expire(n.c.now)

@@ -63,7 +63,7 @@ func covers(then, now *pb.ConfState) bool {
 type shipments map[uint64]uint64
 
 // shipmentTicks is how long a snapshot's outcome is awaited. Raft would wait forever for a lost message.
-const shipmentTicks = uint64(10 * time.Second / Tick)
+const shipmentTicks = uint64(10 * time.Second / tick)
 
 // SnapshotSent reports whether all of a snapshot was sent. A repeated or unexpected report has no effect.
 func (q *Machine) SnapshotSent(raftID uint64, ok bool) {

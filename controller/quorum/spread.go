@@ -12,7 +12,7 @@ import (
 
 // spreadAfterTicks is how long the leader and all registrations must have been unchanged before a
 // vote moves only for the sake of the racks. It keeps such changes out of a rolling restart.
-const spreadAfterTicks = uint64(30 * time.Second / Tick)
+const spreadAfterTicks = uint64(30 * time.Second / tick)
 
 // site is what the choice of voters knows about a controller besides its log.
 type site struct {

@@ -84,9 +84,9 @@ func (q *Machine) fill(m *Member, p tracker.Progress) {
 	}
 	h, heard := q.activity.members[m.RaftID]
 	m.Heard, m.Caught = heard, h.caught
-	m.Silent = time.Duration(q.ticks-max(q.activity.start, h.at)) * Tick
+	m.Silent = time.Duration(q.ticks-max(q.activity.start, h.at)) * tick
 	if h.caught {
-		m.Behind = time.Duration(q.ticks-h.caughtAt) * Tick
+		m.Behind = time.Duration(q.ticks-h.caughtAt) * tick
 	}
 }
 
@@ -138,7 +138,7 @@ const ReplaceableAfter = time.Second
 // responds reports whether the active controller has heard from a member within ReplaceableAfter, or
 // has not led for that long.
 func (q *Machine) responds(raftID uint64) bool {
-	silent := time.Duration(q.ticks-max(q.activity.start, q.activity.members[raftID].at)) * Tick
+	silent := time.Duration(q.ticks-max(q.activity.start, q.activity.members[raftID].at)) * tick
 	return raftID == q.RaftID() || q.member(raftID) && silent < ReplaceableAfter
 }
 

@@ -29,8 +29,8 @@ type Change struct {
 	To     Role
 }
 
-// ErrChanging says that another membership change is in progress. The caller may retry.
-var ErrChanging = errors.New("another quorum membership change is in progress")
+// errChanging says that another membership change is in progress. The caller may retry.
+var errChanging = errors.New("another quorum membership change is in progress")
 
 // voterChanges is the active controller's state for changing the members.
 type voterChanges struct {
@@ -73,7 +73,7 @@ func (q *Machine) changing() bool { return q.changePhase() != noChange }
 // ChangeMembers makes all the changes at once: several by a joint configuration, which it then leaves. It calls done
 // once, when the first entry of the change is applied here, or with an error. If it proposes nothing, it does so itself.
 //
-// The errors are ErrChanging, REQUEST_TIMED_OUT if new voters do not respond, those of checkChanges, and
+// The errors are errChanging, REQUEST_TIMED_OUT if new voters do not respond, those of checkChanges, and
 // ErrNotController. A leader that is to lose its vote gets the last one, because it transfers the leadership first.
 func (q *Machine) ChangeMembers(changes []Change, done func(error)) {
 	if err := q.beginChange(changes, done); err != nil {
@@ -86,7 +86,7 @@ func (q *Machine) beginChange(changes []Change, done func(error)) error {
 	case !q.mayDecide():
 		return ErrNotController
 	case q.changing():
-		return ErrChanging
+		return errChanging
 	}
 	if err := checkChanges(q.conf, changes); err != nil {
 		return err

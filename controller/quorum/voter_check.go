@@ -20,7 +20,7 @@ type voterCheck struct {
 	deadline uint64      // a tick
 }
 
-const voterCheckTicks = uint64(promotableSilence / Tick)
+const voterCheckTicks = uint64(promotableSilence / tick)
 
 var errAbsent = protocol.Errorf(kerr.RequestTimedOut, "Request timed out waiting for the new voters to respond")
 

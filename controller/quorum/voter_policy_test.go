@@ -216,7 +216,7 @@ func TestSilentVoterIsReplaced(t *testing.T) {
 		gone = c.nodes[1]
 	}
 	gone.kill()
-	c.run(int(9 * time.Minute / Tick))
+	c.run(int(9 * time.Minute / tick))
 	if got := c.voters(); !slices.Contains(got, gone.id) {
 		t.Fatalf("voters %v after nine minutes", got)
 	}

@@ -24,7 +24,7 @@ func (q *Machine) serveVoterRequest(s submission, changes []Change, refusal erro
 		switch {
 		case errors.Is(err, ErrNotController):
 			s.done(nil, err)
-		case errors.Is(err, ErrChanging):
+		case errors.Is(err, errChanging):
 			s.done(voterReply(s.request, errPreviousVoter), nil)
 		default:
 			s.done(voterReply(s.request, err), nil)

@@ -68,7 +68,7 @@ func TestNewestSnapshotOnDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		id, ok := d.NewestSnapshot()
-		if !ok || id != IDOf(m) || id.End != protocol.Offset(index+1) {
+		if !ok || id != idOf(m) || id.End != protocol.Offset(index+1) {
 			t.Fatalf("%+v", id)
 		}
 		f, err := d.SnapshotFile(id)
@@ -91,7 +91,7 @@ func TestNewestSnapshotOnDisk(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if _, err := d.SnapshotFile(IDOf(meta(2, 1))); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := d.SnapshotFile(idOf(meta(2, 1))); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the old one: %v", err)
 	}
 }

@@ -37,8 +37,8 @@ type SnapshotID struct {
 	Term protocol.Term
 }
 
-// IDOf names the snapshot that m is about.
-func IDOf(m *pb.SnapshotMetadata) SnapshotID {
+// idOf names the snapshot that m is about.
+func idOf(m *pb.SnapshotMetadata) SnapshotID {
 	return SnapshotID{protocol.Offset(m.GetIndex() + 1), protocol.Term(m.GetTerm())}
 }
 
@@ -53,7 +53,7 @@ func isSnapshotName(name string) bool {
 	return err == nil && id.fileName() == name
 }
 
-func snapshotName(m *pb.SnapshotMetadata) string { return IDOf(m).fileName() }
+func snapshotName(m *pb.SnapshotMetadata) string { return idOf(m).fileName() }
 
 // WriteSnapshot makes a file of the state after the entry that m names and returns its size. It changes nothing else, and may run on any goroutine while the
 // others go on; Adopt makes the file the newest snapshot.
@@ -150,7 +150,7 @@ func (s *Storage) SnapshotMetadata() *pb.SnapshotMetadata { return s.snapshot }
 
 func (s *Storage) setSnapshot(m *pb.SnapshotMetadata) {
 	s.snapshot = m
-	s.newest.Store(new(IDOf(m)))
+	s.newest.Store(new(idOf(m)))
 }
 
 // NewestSnapshot names the newest snapshot, on any goroutine; false if there is none. It is known before older ones, and the entries that it replaces, are forgotten.
@@ -214,7 +214,7 @@ func CheckSnapshot(snapshot *pb.Snapshot) error {
 
 func checkSent(snapshot *pb.Snapshot) (*pb.SnapshotMetadata, error) {
 	said := snapshot.GetMetadata()
-	m, err := readWhole(snapshot.GetData(), IDOf(said), func([]byte) error { return nil })
+	m, err := readWhole(snapshot.GetData(), idOf(said), func([]byte) error { return nil })
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +237,7 @@ func readWhole(data []byte, id SnapshotID, f func(chunk []byte) error) (*pb.Snap
 	switch {
 	case err != nil:
 		return nil, err
-	case IDOf(m) != id:
+	case idOf(m) != id:
 		return nil, fmt.Errorf("%w: snapshot contains index %d, term %d, which does not match its id",
 			ErrDamaged, m.GetIndex(), m.GetTerm())
 	case r.position != int64(len(data)):

@@ -39,7 +39,7 @@ const LevelOfPreviousRelease int16 = 9
 const (
 	LevelOfSecurity      int16 = 6
 	LevelOfGroupConfigs  int16 = 6
-	LevelOfClientMetrics int16 = 6
+	levelOfClientMetrics int16 = 6
 )
 
 // LevelOfTiering is the level of Feature from which a cluster can use an object store.
@@ -111,7 +111,7 @@ func Level(r *Record) int16 {
 		case groupResource:
 			return LevelOfGroupConfigs
 		case clientMetricsResource:
-			return LevelOfClientMetrics
+			return levelOfClientMetrics
 		}
 	case *Record_Partition:
 		if len(k.Partition.Adding)+len(k.Partition.Removing) > 0 {

@@ -25,9 +25,9 @@ func (s *Groups) Deleted(id string) {
 	delete(s.last, id)
 }
 
-// MayForget tells whether single offsets of a group may be deleted, and which topics are not to be touched. A group with members must be one of consumers, as only of those it
+// mayForget tells whether single offsets of a group may be deleted, and which topics are not to be touched. A group with members must be one of consumers, as only of those it
 // is known what they read: NON_EMPTY_GROUP. GROUP_ID_NOT_FOUND if there is no such group.
-func (s *Groups) MayForget(id string) (reads func(topic string) bool, err error) {
+func (s *Groups) mayForget(id string) (reads func(topic string) bool, err error) {
 	switch g := s.find(id); {
 	case g == nil:
 		return nil, kerr.GroupIDNotFound

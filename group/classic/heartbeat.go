@@ -72,9 +72,9 @@ func (s *Groups) MayCommit(now time.Time, req *kmsg.OffsetCommitRequest) error {
 	return nil
 }
 
-// MayCommitInTransaction is MayCommit for offsets that a producer commits for a group (KIP-447). Producers from before say nothing of a member and may do it always. One that does has to be in the
+// mayCommitInTransaction is MayCommit for offsets that a producer commits for a group (KIP-447). Producers from before say nothing of a member and may do it always. One that does has to be in the
 // generation, whatever the group is about. It is no heartbeat.
-func (s *Groups) MayCommitInTransaction(now time.Time, req *kmsg.TxnOffsetCommitRequest) error {
+func (s *Groups) mayCommitInTransaction(now time.Time, req *kmsg.TxnOffsetCommitRequest) error {
 	s.now = now
 	g := s.liveGroup(req.Group)
 	switch {

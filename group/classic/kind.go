@@ -82,13 +82,13 @@ func assignedPartitions(assignment []byte) iter.Seq[protocol.TopicPartition] {
 // Delete implements kind.Directory. The group must be empty.
 func (k Kind) Delete(id string) []runtime.Record {
 	k.Deleted(id)
-	return []runtime.Record{Tombstone(id)}
+	return []runtime.Record{tombstone(id)}
 }
 
 // CheckCommit implements kind.Offsets. It also answers for a group that does not exist.
 func (k Kind) CheckCommit(now time.Time, c kind.Commit) (kind.PartitionCheck, error) {
 	if c.Transactional {
-		return nil, k.MayCommitInTransaction(now, &kmsg.TxnOffsetCommitRequest{
+		return nil, k.mayCommitInTransaction(now, &kmsg.TxnOffsetCommitRequest{
 			Version: c.Version, Group: c.Group, MemberID: c.Member, InstanceID: c.Instance, Generation: c.Epoch,
 		})
 	}
@@ -101,7 +101,7 @@ func (k Kind) CheckCommit(now time.Time, c kind.Commit) (kind.PartitionCheck, er
 func (Kind) CheckFetch(protocol.Offset, string, *string, int32) error { return nil }
 
 // Subscriptions implements kind.Offsets.
-func (k Kind) Subscriptions(id string) (func(topic string) bool, error) { return k.MayForget(id) }
+func (k Kind) Subscriptions(id string) (func(topic string) bool, error) { return k.mayForget(id) }
 
 // SubscribedTopics implements kind.Offsets. A rebalance changes them when its members have joined.
 func (k Kind) SubscribedTopics(id string) []string {

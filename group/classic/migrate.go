@@ -61,7 +61,7 @@ func (s *Groups) Export(id string) (Snapshot, bool) {
 // Evict deletes a group whose members now belong to a consumer group. Waiting members must rejoin.
 func (s *Groups) Evict(id string) runtime.Effects {
 	s.discard(id)
-	return runtime.Effects{Records: []runtime.Record{Tombstone(id)}, Failed: func(error) { s.restore(id) }}
+	return runtime.Effects{Records: []runtime.Record{tombstone(id)}, Failed: func(error) { s.restore(id) }}
 }
 
 // discard drops a group's soft state.

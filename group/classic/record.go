@@ -58,8 +58,8 @@ func key(group string) []byte {
 	return k.AppendTo(nil)
 }
 
-// Tombstone is the record that says a group is gone.
-func Tombstone(group string) runtime.Record { return runtime.Record{Key: key(group)} }
+// tombstone is the record that says a group is gone.
+func tombstone(group string) runtime.Record { return runtime.Record{Key: key(group)} }
 
 // record says what the group is, with the given assignments by member.
 func (g *group) record(assignments func(*member) []byte) runtime.Record {

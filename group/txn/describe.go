@@ -120,8 +120,8 @@ func (c *Coordinator) list(req *kmsg.ListTransactionsRequest, done func(kmsg.Res
 // yet, and would pass for the whole.
 const coveredTag = 10_000
 
-// AskCovered has the answer to req tell what Covered reads.
-func AskCovered(req *kmsg.ListTransactionsRequest) { req.UnknownTags.Set(coveredTag, nil) }
+// askCovered has the answer to req tell what Covered reads.
+func askCovered(req *kmsg.ListTransactionsRequest) { req.UnknownTags.Set(coveredTag, nil) }
 
 // Covered is the partitions of __transaction_state that a list is of, with the epochs of the leaderships that gave it.
 func Covered(resp *kmsg.ListTransactionsResponse) map[int32]protocol.LeaderEpoch {

@@ -186,7 +186,7 @@ func (s *hangingScanner) list(
 	for t := range open {
 		req.ProducerIDFilters = append(req.ProducerIDFilters, int64(t.ProducerID))
 	}
-	AskCovered(req)
+	askCovered(req)
 	type result struct {
 		resp kmsg.Response
 		err  error
@@ -227,7 +227,7 @@ func (s *hangingScanner) abort(t OpenTransaction, coordinatorEpoch int32) {
 				append(t.attrs(), slog.Any("error", err))...)
 			return
 		}
-		local.Metrics.OrphanAborted()
+		local.Metrics.orphanAborted()
 		s.logger.Warn("aborted a hanging transaction: no coordinator knew it, and it blocked read_committed consumers",
 			t.attrs()...)
 	})

@@ -33,8 +33,8 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	}
 }
 
-// OrphanAborted counts a transaction that had no coordinator any more.
-func (m *Metrics) OrphanAborted() { m.orphans.Inc() }
+// orphanAborted counts a transaction that had no coordinator any more.
+func (m *Metrics) orphanAborted() { m.orphans.Inc() }
 
 // RegisterMemoryMetrics adds the metrics of Options.MaxBytes to r, if there is such a limit.
 func (c *Coordinator) RegisterMemoryMetrics(r prometheus.Registerer) {

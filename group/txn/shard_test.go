@@ -85,7 +85,7 @@ func TestAListTellsWhatItCovers(t *testing.T) {
 	for _, ask := range []bool{false, true} {
 		req, want := kmsg.NewPtrListTransactionsRequest(), 0
 		if ask {
-			AskCovered(req)
+			askCovered(req)
 			want = 1
 		}
 		b.c.Submit(protocol.Client{}, req, func(resp kmsg.Response) {

@@ -77,7 +77,7 @@ func (c *Cluster) whyDown(id int32) (why string) {
 		why = ". It had stepped aside, because " + mark.Reason
 	}
 	if b := c.broker(id); b != nil && b.Report != nil {
-		why += ". Its process " + DescribeStale(b.Report)
+		why += ". Its process " + describeStale(b.Report)
 	}
 	return why
 }
@@ -175,8 +175,8 @@ func (r resource) notices(reports []*report.Node) (found []finding.Raised) {
 
 const refusesClients = "cannot apply the newest metadata, so it refuses clients"
 
-// DescribeStale continues a sentence that begins with "node N".
-func DescribeStale(r *report.Node) string {
+// describeStale continues a sentence that begins with "node N".
+func describeStale(r *report.Node) string {
 	cause := "Check whether the other nodes can reach it"
 	if paths := directories(r, isStalledDisk); paths != "" {
 		cause = fmt.Sprintf("A write or fsync in %s does not return. %s", paths, Remedies["disk_stalled"])
@@ -251,5 +251,5 @@ func Milliseconds(seconds float64) string { return fmt.Sprintf("%.1f ms", second
 
 // Stale is the finding about a node that cannot apply the metadata.
 func Stale(r *report.Node) finding.Raised {
-	return worded(finding.Isolated, r.ID, fmt.Sprintf("node %d %s", r.ID, DescribeStale(r)))
+	return worded(finding.Isolated, r.ID, fmt.Sprintf("node %d %s", r.ID, describeStale(r)))
 }

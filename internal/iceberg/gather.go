@@ -17,8 +17,8 @@ import (
 	"ottla/protocol"
 )
 
-// ExportTimeout is how long Options.Call must be able to take. It includes a leader's wait for other tables.
-const ExportTimeout = 5 * time.Minute
+// exportTimeout is how long Options.Call must be able to take. It includes a leader's wait for other tables.
+const exportTimeout = 5 * time.Minute
 
 // parallelRequests is how many requests a broker has at one leader. So a stuck leader holds up only its own tables.
 const parallelRequests = 16
@@ -69,7 +69,7 @@ func (s *Service) ask(ctx context.Context, to protocol.BrokerID, r export.Reques
 }
 
 func (s *Service) call(ctx context.Context, to protocol.BrokerID, r export.Request) (resp export.Response, err error) {
-	ctx, cancel := context.WithTimeout(ctx, ExportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, exportTimeout)
 	defer cancel()
 	switch to {
 	case protocol.NoBroker:

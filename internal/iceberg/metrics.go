@@ -20,8 +20,8 @@ type Metrics struct {
 	lagRecords, lagSeconds, overdue, holding, rejected, skipped, conflicts, failing metric
 }
 
-// NewMetrics returns the collector of s.
-func NewMetrics(s *Service) *Metrics {
+// newMetrics returns the collector of s.
+func newMetrics(s *Service) *Metrics {
 	m := &Metrics{s: s}
 	define := func(kind prometheus.ValueType, name, help string, labels ...string) metric {
 		defined := metric{prometheus.NewDesc(name, help, append([]string{"topic"}, labels...), nil), kind}

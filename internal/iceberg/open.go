@@ -90,10 +90,10 @@ func (p *Parts) Open(store Store) (*Service, error) {
 	o.Jobs, o.FileBytes = tableBudget(runtime.GOMAXPROCS(0), p.Budgets.Memory.Limit)
 	service := New(o)
 	calls = p.OpenRelay("tables", relay.Options{
-		Key: peer.KeyTables, Handle: service.Serve, CallTime: ExportTimeout,
+		Key: peer.KeyTables, Handle: service.Serve, CallTime: exportTimeout,
 	})
 	p.Metadata.Subscribe(service.Apply)
-	p.Metrics.MustRegister(NewMetrics(service))
+	p.Metrics.MustRegister(newMetrics(service))
 	p.OnStop(feature.Closing(service.Close))
 	return service, nil
 }

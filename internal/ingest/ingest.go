@@ -64,7 +64,7 @@ func (r *Router) Admit(img *image.Image, topic *image.Topic, repair bool) (Topic
 	if img.IsInternal(topic.Name) && (!repair || img.Protected(topic.Name) != nil) {
 		return Topic{}, kerr.InvalidTopicException
 	}
-	if err := CheckSuperseded(r.Storage, img, topic.Name); err != nil {
+	if err := checkSuperseded(r.Storage, img, topic.Name); err != nil {
 		return Topic{}, err
 	}
 	t := Topic{Topic: topic, img: img, overrides: img.Config(config.Topic, topic.Name)}
@@ -92,8 +92,8 @@ var errSuperseded = protocol.Errorf(kerr.PolicyViolation, "tiered topics refuse 
 	"recovered cluster, or another copy of this one, has the object store; use that cluster, or see "+
 	"`ottla cluster health`")
 
-// CheckSuperseded returns POLICY_VIOLATION if a topic is tiered to a store that its records can no longer reach.
-func CheckSuperseded(s Storage, img *image.Image, topic string) error {
+// checkSuperseded returns POLICY_VIOLATION if a topic is tiered to a store that its records can no longer reach.
+func checkSuperseded(s Storage, img *image.Image, topic string) error {
 	if s != nil && s.Superseded() && config.Tiered(img.Config(config.Topic, topic)) {
 		return errSuperseded
 	}
@@ -109,7 +109,7 @@ func (r *Router) Confirm(id protocol.TopicID) error {
 	}
 	img := r.Image().Live()
 	if t := img.TopicByID(id); t != nil {
-		return CheckSuperseded(r.Storage, img, t.Name)
+		return checkSuperseded(r.Storage, img, t.Name)
 	}
 	return nil
 }

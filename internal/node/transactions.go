@@ -32,14 +32,14 @@ func (n *Node) openTransactions(router *txn.Router) {
 		Logger: n.Logger, Metrics: n.metrics.transactions, MaxWrite: maxWrite(n.host, txn.Topic),
 		MaxBytes: func() int64 { return configs.values().Int("ottla.transactional.ids.max.bytes") },
 		Retired: func(id protocol.ProducerID) bool {
-			return cluster.host.Image().ProducerIDRetired(id) || cluster.PredatesRecovery(id)
+			return cluster.host.Image().ProducerIDRetired(id) || cluster.predatesRecovery(id)
 		},
 	})
 	coordinator.RegisterMemoryMetrics(n.metrics.registry)
 	coordinator.RegisterAgeMetric(n.metrics.registry)
 	*router = txn.Router{
 		Broker: n.id, Local: coordinator, Remote: pool, Locator: cluster, Settings: n.configs.values,
-		PredatesRecovery: cluster.PredatesRecovery,
+		PredatesRecovery: cluster.predatesRecovery,
 	}
 	shards := &feature.ShardFollower{
 		Host: n.host, Topic: txn.Topic, Resign: coordinator.Resign,
@@ -133,8 +133,8 @@ func (c *txnCluster) Leaderships() []txn.Leadership {
 	return all
 }
 
-// PredatesRecovery needs no record of the recovery, which has left gaps in leader epochs and producer ids.
-func (c *txnCluster) PredatesRecovery(id protocol.ProducerID) bool {
+// predatesRecovery needs no record of the recovery, which has left gaps in leader epochs and producer ids.
+func (c *txnCluster) predatesRecovery(id protocol.ProducerID) bool {
 	img := c.host.Image()
 	t := img.Topic(txn.Topic)
 	recovered := t != nil && t.Partitions[0].LeaderEpoch >= image.EpochGap

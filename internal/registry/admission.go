@@ -17,17 +17,17 @@ type Gateway struct {
 func (g *Gateway) Serve(w http.ResponseWriter, r *http.Request, root string) {
 	service, status, cause := g.Service()
 	if status != 0 {
-		Refuse(w, r, api.Errorf(api.Code(status), "%s", cause))
+		refuse(w, r, api.Errorf(api.Code(status), "%s", cause))
 		return
 	}
 	if g.origins.Check(r) != nil {
-		Refuse(w, r, api.Errorf(api.Forbidden, "The schema registry refuses changes that come from another site."))
+		refuse(w, r, api.Errorf(api.Forbidden, "The schema registry refuses changes that come from another site."))
 		return
 	}
 	switch user, status, cause := g.LogIn(w, r); status {
 	case 0:
-		service.ServeUser(w, r, root, user)
+		service.serveUser(w, r, root, user)
 	default:
-		Refuse(w, r, api.Errorf(api.Code(status), "Cannot log in to the schema registry: %s.", cause))
+		refuse(w, r, api.Errorf(api.Code(status), "Cannot log in to the schema registry: %s.", cause))
 	}
 }

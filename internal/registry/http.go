@@ -12,15 +12,15 @@ import (
 	"ottla/protocol/audit"
 )
 
-// ServeUser answers an HTTP request of a user who has been admitted. root is the path under which the
+// serveUser answers an HTTP request of a user who has been admitted. root is the path under which the
 // registry is served, or "".
-func (r *Registry) ServeUser(w http.ResponseWriter, req *http.Request, root string, from audit.Client) {
+func (r *Registry) serveUser(w http.ResponseWriter, req *http.Request, root string, from audit.Client) {
 	memory := r.bodies.Hold(from, freeBytes) // first for the body, and then for the response
 	defer memory.Release()
 	sent := httpserver.Body{ReadCloser: req.Body, Hold: memory, Copies: 1, Limit: api.MaxRequestBytes}
 	body, err := sent.ReadText(req.Header)
 	if err != nil {
-		Refuse(w, req, explainReadError(err))
+		refuse(w, req, explainReadError(err))
 		return
 	}
 	in := api.Request{Method: req.Method, Target: strings.TrimPrefix(targetOf(req), root), Body: body}
@@ -43,8 +43,8 @@ func targetOf(req *http.Request) string {
 	return req.URL.RequestURI()
 }
 
-// Refuse answers with an *api.Error. It closes the connection, so that the server does not wait for a body.
-func Refuse(w http.ResponseWriter, req *http.Request, err error) {
+// refuse answers with an *api.Error. It closes the connection, so that the server does not wait for a body.
+func refuse(w http.ResponseWriter, req *http.Request, err error) {
 	w.Header().Set("Connection", "close")
 	write(w, req, rest.ErrorResponse(err))
 }

@@ -17,7 +17,7 @@ func TestASchemaMayBeUTF16ButNotLatin1(t *testing.T) {
 		`{"schema":"Z` + "\xfcrich\"}": http.StatusBadRequest,
 	} {
 		w, req := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/subjects/s/versions", strings.NewReader(body))
-		r.ServeUser(w, req, "", audit.Client{Principal: protocol.Principal{Type: "User", Name: "s"}})
+		r.serveUser(w, req, "", audit.Client{Principal: protocol.Principal{Type: "User", Name: "s"}})
 		if w.Code != want || want != http.StatusOK && !strings.Contains(w.Body.String(), "not valid UTF-8") {
 			t.Errorf("%q: %d %s", body, w.Code, w.Body)
 		}

@@ -9,8 +9,8 @@ import (
 // Metrics count the requests of a node's clients, and show the coordinator's size.
 type Metrics struct{ ok, refused, failed prometheus.Counter }
 
-// NewMetrics registers the metrics.
-func NewMetrics(r prometheus.Registerer, size func() store.Size) *Metrics {
+// newMetrics registers the metrics.
+func newMetrics(r prometheus.Registerer, size func() store.Size) *Metrics {
 	gauge := func(name, help string, value func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value)
 	}

@@ -46,7 +46,7 @@ func (p *Parts) Open() feature.Feature {
 		Off:        p.Static().String(modeKey) == "off",
 		MaxBytes:   func() int64 { return p.Settings().Int("ottla.registry.max.bytes") },
 		CacheBytes: int(p.Static().Int("ottla.registry.cache.bytes")),
-		Audit:      p.Audit, Logger: p.Logger, Metrics: NewMetrics(p.Metrics, coordinator.Size),
+		Audit:      p.Audit, Logger: p.Logger, Metrics: newMetrics(p.Metrics, coordinator.Size),
 	}
 	if p.Authorizer != nil {
 		o.Allowed = p.Authorizer.AllowedFrom

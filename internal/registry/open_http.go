@@ -39,7 +39,7 @@ func (p *Parts) Route() feature.Route {
 		Handler: func(w http.ResponseWriter, r *http.Request) { h.Serve(w, r, registryPath) },
 	}
 	if mode == "off" || address == "" && p.HTTP.Addr == nil {
-		h.Off = ErrOff.Error()
+		h.Off = errOff.Error()
 		return route
 	}
 	h.Policy = p.HTTP.Policy(mode == "on" || address != "", "The schema registry is off, because this node has no "+

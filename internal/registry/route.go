@@ -24,8 +24,8 @@ const (
 	minBackoff, maxBackoff = 5 * time.Millisecond, 250 * time.Millisecond
 )
 
-// ErrOff is the error of a node with ottla.registry=off.
-var ErrOff = api.Errorf(api.NoRoute, "The schema registry is off on this node. To turn it on, set ottla.registry=on.")
+// errOff is the error of a node with ottla.registry=off.
+var errOff = api.Errorf(api.NoRoute, "The schema registry is off on this node. To turn it on, set ottla.registry=on.")
 
 // serve answers a client of this node.
 func (r *Registry) serve(ctx context.Context, from audit.Client, in api.Request) (resp api.Response) {
@@ -33,7 +33,7 @@ func (r *Registry) serve(ctx context.Context, from audit.Client, in api.Request)
 	call, err := rest.NewCall(in)
 	switch {
 	case r.o.Off:
-		return rest.ErrorResponse(ErrOff)
+		return rest.ErrorResponse(errOff)
 	case err != nil:
 		return rest.ErrorResponse(err)
 	case call.FetchesByID():

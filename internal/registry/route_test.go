@@ -29,7 +29,7 @@ func (*remote) Coordinator() (protocol.BrokerID, bool) { return 2, true }
 func (c *remote) open(t *testing.T) *Registry {
 	r := New(Options{
 		Node: 1, Cluster: c, CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
-		Metrics: NewMetrics(prometheus.NewRegistry(), nil),
+		Metrics: newMetrics(prometheus.NewRegistry(), nil),
 		Allowed: func(p protocol.Principal, _ netip.Addr, _ protocol.Operation, on protocol.Resource) bool {
 			return p.Name == on.Name
 		},

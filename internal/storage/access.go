@@ -38,8 +38,8 @@ const (
 	minProbation, maxProbation = 20 * time.Second, 10 * time.Minute
 )
 
-// AccessOptions are the parts of an AccessWatch.
-type AccessOptions struct {
+// accessOptions are the parts of an accessWatch.
+type accessOptions struct {
 	Broker  protocol.BrokerID
 	Cluster Cluster
 	// Written returns the bytes that this process has stored. A broker that is refused as a writer stores none.
@@ -51,10 +51,10 @@ type AccessOptions struct {
 	Logger  *slog.Logger
 }
 
-// AccessWatch compares this broker's uploads with those of the others. While the store is down or slow for all, no
+// accessWatch compares this broker's uploads with those of the others. While the store is down or slow for all, no
 // broker becomes cut off.
-type AccessWatch struct {
-	o AccessOptions
+type accessWatch struct {
+	o accessOptions
 
 	written           int64
 	wroteAt, failedAt time.Time
@@ -73,14 +73,14 @@ type suspicion struct {
 	witnessedAt    time.Time                   // zero without a witness
 }
 
-// NewAccessWatch returns a watch that does nothing until Run is called.
-func NewAccessWatch(o AccessOptions) *AccessWatch { return &AccessWatch{o: o} }
+// newAccessWatch returns a watch that does nothing until Run is called.
+func newAccessWatch(o accessOptions) *accessWatch { return &accessWatch{o: o} }
 
-// Written implements AccessOptions.Written.
+// Written implements accessOptions.Written.
 func (s *Store) Written() int64 { return s.metrics.Stats().BytesWritten }
 
 // Run watches until ctx ends. The journal must run meanwhile. It returns nil, and may be called again.
-func (w *AccessWatch) Run(ctx context.Context) error {
+func (w *accessWatch) Run(ctx context.Context) error {
 	w.wroteAt, w.suspicion = time.Now(), nil
 	for ticks := time.Tick(accessStep); ; {
 		select {
@@ -95,7 +95,7 @@ func (w *AccessWatch) Run(ctx context.Context) error {
 	}
 }
 
-func (w *AccessWatch) step(ctx context.Context, now time.Time) {
+func (w *accessWatch) step(ctx context.Context, now time.Time) {
 	if written := w.o.Written(); written != w.written {
 		w.written, w.wroteAt = written, now
 	}
@@ -132,7 +132,7 @@ func (w *AccessWatch) step(ctx context.Context, now time.Time) {
 	}
 }
 
-func (w *AccessWatch) set(cutOff bool) {
+func (w *accessWatch) set(cutOff bool) {
 	w.cutOff, w.suspicion = cutOff, nil
 	w.o.Changed(cutOff)
 }
@@ -148,7 +148,7 @@ func (s *suspicion) patience(refusing bool) time.Duration {
 }
 
 // seekWitness looks for a broker that has stored something between two of its answers.
-func (w *AccessWatch) seekWitness(ctx context.Context, s *suspicion, now time.Time) {
+func (w *accessWatch) seekWitness(ctx context.Context, s *suspicion, now time.Time) {
 	if now.Before(s.nextAsk) {
 		return
 	}
@@ -178,7 +178,7 @@ func storesWell(b *status.Broker) bool {
 }
 
 // describe returns nil for a broker that does not answer, which proves nothing.
-func (w *AccessWatch) describe(ctx context.Context, id protocol.BrokerID) *status.Broker {
+func (w *accessWatch) describe(ctx context.Context, id protocol.BrokerID) *status.Broker {
 	ctx, cancel := context.WithTimeout(ctx, askInterval)
 	defer cancel()
 	// No partition of this topic is tiered, so the answer is short.

@@ -71,7 +71,7 @@ func cutOffTimes(t *testing.T, own, other uploader, diskless bool) (changes []in
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
-		err := NewAccessWatch(AccessOptions{
+		err := newAccessWatch(accessOptions{
 			Broker: 1, Cluster: accessPeer{img: img, describe: describe}, Logger: slog.New(slog.DiscardHandler),
 			Written:  func() int64 { return own.written(now()) },
 			Refusing: func() bool { return diskless && own.fails(now()) },

@@ -21,9 +21,9 @@ import (
 	"ottla/protocol"
 )
 
-// OldMetadata returns the last metadata of the cluster that this one was recovered from, and whether its journal is
+// oldMetadata returns the last metadata of the cluster that this one was recovered from, and whether its journal is
 // damaged. It returns nil if the store, which must have the given id, has none. It writes nothing there.
-func (s *Store) OldMetadata(ctx context.Context, id string) (m *journal.Metadata, damaged bool, _ error) {
+func (s *Store) oldMetadata(ctx context.Context, id string) (m *journal.Metadata, damaged bool, _ error) {
 	if err := s.checkID(ctx, id); err != nil {
 		return nil, false, err
 	}
@@ -49,8 +49,8 @@ func (s *Store) OldMetadata(ctx context.Context, id string) (m *journal.Metadata
 	return m, len(v.Problems) > 0, err
 }
 
-// Losses implements tier.Losses. It reads the journal once for each loss.
-type Losses struct {
+// losses implements tier.Losses. It reads the journal once for each loss.
+type losses struct {
 	store *Store
 
 	reading  chan struct{} // a semaphore, which guards the fields below
@@ -64,14 +64,14 @@ type journaled struct {
 	entries map[protocol.TopicIDPartition]catalog.Entry
 }
 
-// NewLosses does no I/O.
-func NewLosses(s *Store) *Losses { return &Losses{store: s, reading: make(chan struct{}, 1)} }
+// newLosses does no I/O.
+func newLosses(s *Store) *losses { return &losses{store: s, reading: make(chan struct{}, 1)} }
 
 // Offset implements tier.Losses.
-func (l *Losses) Offset() protocol.Offset { return l.store.o.Image().CatalogLoss() }
+func (l *losses) Offset() protocol.Offset { return l.store.o.Image().CatalogLoss() }
 
 // Evidence implements tier.Losses. It does not wait until the cluster owns the store.
-func (l *Losses) Evidence(
+func (l *losses) Evidence(
 	ctx context.Context, p protocol.TopicIDPartition, e *catalog.Entry, epoch protocol.LeaderEpoch, withJournal bool,
 ) (ev catalog.Evidence, err error) {
 	if err := l.store.checkID(ctx, l.store.o.Image().StorageID()); err != nil { // a wrong store seems to have lost all
@@ -104,7 +104,7 @@ func (l *Losses) Evidence(
 
 // readJournals returns the newest journal. After a recovery it adds the old cluster's, which the recovered catalog
 // may have replaced there.
-func (l *Losses) readJournals(ctx context.Context) ([]journaled, error) {
+func (l *losses) readJournals(ctx context.Context) ([]journaled, error) {
 	select {
 	case l.reading <- struct{}{}:
 		defer func() { <-l.reading }()
@@ -141,7 +141,7 @@ func (s *Store) ownJournal(ctx context.Context, last prefix.Generation) (*journa
 }
 
 // readJournal takes what a damaged journal still has. The objects themselves tell the rest.
-func (l *Losses) readJournal(ctx context.Context, last prefix.Generation) (j journaled, err error) {
+func (l *losses) readJournal(ctx context.Context, last prefix.Generation) (j journaled, err error) {
 	if j.view, err = l.store.ownJournal(ctx, last); err != nil {
 		return j, err
 	}

@@ -79,8 +79,8 @@ func (r *Repairs) call(ctx context.Context, to protocol.BrokerID, request repair
 	return body, nil
 }
 
-// Suspect implements custody.Options.Suspect.
-func (r *Repairs) Suspect(ctx context.Context, p protocol.TopicIDPartition, lost object.Range) (err error) {
+// suspect implements custody.Options.Suspect.
+func (r *Repairs) suspect(ctx context.Context, p protocol.TopicIDPartition, lost object.Range) (err error) {
 	switch state := r.Image().Partition(p.ID, p.Partition); {
 	case state == nil || state.Leader == protocol.NoBroker:
 		err = errors.New("the partition has no leader")
@@ -92,8 +92,8 @@ func (r *Repairs) Suspect(ctx context.Context, p protocol.TopicIDPartition, lost
 	return err
 }
 
-// CheckRewritten implements custody.Options.CheckRewritten.
-func (r *Repairs) CheckRewritten(ctx context.Context) error {
+// checkRewritten implements custody.Options.CheckRewritten.
+func (r *Repairs) checkRewritten(ctx context.Context) error {
 	img := r.Image()
 	for t := range img.Topics() {
 		offline := slices.IndexFunc(t.Partitions, func(p image.Partition) bool { return p.Leader == protocol.NoBroker })
@@ -137,8 +137,8 @@ func (r *Repairs) checkOwnRewritten(ctx context.Context) error {
 	return nil
 }
 
-// OtherBrokers implements tier.Options.OtherBrokers.
-func (r *Repairs) OtherBrokers() (all []tier.Rebuilder) {
+// otherBrokers implements tier.Options.OtherBrokers.
+func (r *Repairs) otherBrokers() (all []tier.Rebuilder) {
 	for _, b := range r.Image().Brokers() {
 		if b.ID == r.Broker || b.Fenced {
 			continue

@@ -70,7 +70,7 @@ func Prepare(h *feature.Host, dial func(context.Context, string, string) (net.Co
 	}
 	c := BucketConfig(s.Static())
 	if c.URL == "" {
-		if c.URL, err = DefaultURL(s.Dirs[0]); err != nil {
+		if c.URL, err = defaultURL(s.Dirs[0]); err != nil {
 			return nil, err
 		}
 	}
@@ -89,7 +89,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	journaled := journalBroker{s.Replicas, s.Metadata}
 	newestImage := journaled.Image
 	cluster := hostCluster{s.Host, s.OpenPool("storage")}
-	s.Store, err = OpenStore(StoreOptions{
+	s.Store, err = openStore(storeOptions{
 		Config: s.bucket, Default: s.Static().String(URLKey) == "", LogDir: s.Dirs[0], ClusterID: s.ClusterID,
 		Incarnation: s.Self.Incarnation(), Controller: s.IsController,
 		Image: newestImage, CatchUp: s.CatchUp, Ask: cluster.Ask, Logger: s.Logger,
@@ -99,7 +99,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	}
 	s.openCustody()
 	j := journal.New(journal.Options{
-		Bucket: s.objects, Owner: s.Store, BeforeUpload: s.Store.RecordProgress, MinHeartbeat: s.bucket.WriteInterval(),
+		Bucket: s.objects, Owner: s.Store, BeforeUpload: s.Store.recordProgress, MinHeartbeat: s.bucket.WriteInterval(),
 		Broker: journaled, BrokerID: s.ID, Incarnation: s.Self.Incarnation(),
 		Secret: s.Secret, Security: journalSecurity(s.Host), Logger: s.Logger,
 		Settings: safeguard.WithFingerprints(safeguards(s.Host), s.Secret),
@@ -120,12 +120,12 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	s.Tier = tier.New(tier.Options{
 		Bucket: s.Store.Bucket, Owner: s.Store, Catalog: s.Catalog, Cache: cache, Shared: s.shared.Copy,
 		Journal:    func(ctx context.Context) (*journal.View, error) { return s.Store.ownJournal(ctx, math.MaxInt32) },
-		Losses:     NewLosses(s.Store),
-		Settings:   func() tier.Settings { return TierSettings(s.Settings()) },
+		Losses:     newLosses(s.Store),
+		Settings:   func() tier.Settings { return tierSettings(s.Settings()) },
 		Activation: func(id protocol.TopicID) (int32, protocol.Offset) { return Activation(newestImage(), id) },
 		FS:         s.bucket.FS, ScratchDir: path.Join(s.Dirs[0], scratchDirectory),
 		Logger: s.Logger, FirstSequence: rand.Int64N(1e9) * 1e6,
-		OtherBrokers: s.custody.repairs.OtherBrokers, MayRestart: s.custody.MayRestartLeader,
+		OtherBrokers: s.custody.repairs.otherBrokers, MayRestart: s.custody.MayRestartLeader,
 		Distrust:      s.custody.Distrust,
 		MayNoteDamage: func() bool { return newestImage().MetadataLevel() >= record.LevelOfCustody },
 	})
@@ -139,7 +139,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	if err != nil {
 		return feature.Feature{}, err
 	}
-	s.Service = NewService(Options{
+	s.Service = newService(Options{
 		Broker: s.ID, Cluster: cluster, Tables: tableService, Shared: s.shared, Writer: s.Writer,
 		Sweeper: s.openSweeper(j), Logger: s.Logger, Custodian: s.custody.Custodian, Backup: s.backup,
 		Store: s.Store, Tier: s.Tier, Journal: j, Collector: objects.collector, Settings: s.Settings, Secret: s.Secret,
@@ -229,7 +229,7 @@ func (s *Parts) CheckStore(ctx context.Context, id string) error {
 		return errors.New("remote.log.storage.system.enable is false, but the cluster has tiered topics or tables, " +
 			"or a backup")
 	}
-	return s.Store.CheckBeforeRegistering(ctx, id)
+	return s.Store.checkBeforeRegistering(ctx, id)
 }
 
 // startJournal lets the journal run from now until just before the broker gives up its leaderships, and

@@ -32,7 +32,7 @@ func (s *Parts) openBackup(j *journal.Journal, transactions *txn.Router) {
 	calls = s.OpenRelay("backup", relay.Options{Key: peer.KeyBackup, Handle: s.backup.Serve, CallTime: backup.CallTime})
 	s.backup.RegisterMetrics(s.Metrics)
 	s.backups = task.NewOptional("backup", s.Failure, func(ctx context.Context) error {
-		return s.Store.WhileInUse(ctx, s.backup.Run)
+		return s.Store.whileInUse(ctx, s.backup.Run)
 	})
 }
 

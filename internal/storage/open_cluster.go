@@ -58,8 +58,8 @@ func (c hostCluster) setConfig(ctx context.Context, name string, value *string) 
 	return c.AlterConfigs(ctx, protocol.Itself, resource)
 }
 
-// Relist has all leaders list their objects again.
-func (c hostCluster) Relist(ctx context.Context) error {
+// relist has all leaders list their objects again.
+func (c hostCluster) relist(ctx context.Context) error {
 	req, err := decide.RelistRequest()
 	if err != nil {
 		return err

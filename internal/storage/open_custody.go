@@ -39,7 +39,7 @@ func (s *Parts) openCustody() {
 	}
 	s.custody = custodyParts{repairs: repairs, Custodian: custody.New(custody.Options{
 		Bucket: s.Store.Bucket, Owner: s.Store, Logger: s.Logger,
-		Suspect: repairs.Suspect, CheckRewritten: repairs.CheckRewritten, CanRebuild: tier.CanRebuild,
+		Suspect: repairs.suspect, CheckRewritten: repairs.checkRewritten, CanRebuild: tier.CanRebuild,
 		Excerpt: func(ctx context.Context, p protocol.TopicIDPartition, from protocol.Offset) (catalog.Entry, error) {
 			return s.Catalog.Excerpt(ctx, p, from)
 		},

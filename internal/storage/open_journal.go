@@ -56,7 +56,7 @@ func (b journalBroker) DeleteRetention(p protocol.TopicIDPartition) (time.Durati
 
 // journalAndWatch returns the task that runs the journal, and watches whether its uploads work.
 func (s *Parts) journalAndWatch(j *journal.Journal, cluster Cluster) func(context.Context) error {
-	watch := NewAccessWatch(AccessOptions{
+	watch := newAccessWatch(accessOptions{
 		Broker: s.ID, Cluster: cluster, Written: s.Store.Written, Logger: s.Logger,
 		Refusing: func() bool { return s.Writer.Status().Error != "" },
 		Changed:  s.Member.SetCutOff,
@@ -64,8 +64,8 @@ func (s *Parts) journalAndWatch(j *journal.Journal, cluster Cluster) func(contex
 	return func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		watched := make(chan error, 1)
-		go func() { watched <- s.Store.WhileInUse(ctx, watch.Run) }()
-		err := s.Store.RunJournal(ctx, j)
+		go func() { watched <- s.Store.whileInUse(ctx, watch.Run) }()
+		err := s.Store.runJournal(ctx, j)
 		cancel()
 		return errors.Join(err, <-watched)
 	}

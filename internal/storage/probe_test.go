@@ -12,7 +12,7 @@ import (
 func TestACheckDeletesOldProbesButNotThoseOfAConcurrentCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := buckettest.NewMemory()
-		s := NewService(Options{Broker: 1, Store: &Store{Bucket: m}})
+		s := newService(Options{Broker: 1, Store: &Store{Bucket: m}})
 		defer s.Close()
 		put := func(name string) { m.Set(s.ownProbes()+name, []byte(s.ownProbes()+name)) }
 		put("interrupted")

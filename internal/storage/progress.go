@@ -138,8 +138,8 @@ func (f *progressFile) write(p journal.Progress, from *provenance) error {
 	return errors.Join(err, file.SyncData(), file.Close())
 }
 
-// RecordProgress implements journal.Options.BeforeUpload.
-func (s *Store) RecordProgress(p journal.Progress) error { return s.progress.raise(p, s.provenance()) }
+// recordProgress implements journal.Options.BeforeUpload.
+func (s *Store) recordProgress(p journal.Progress) error { return s.progress.raise(p, s.provenance()) }
 
 func (s *Store) provenance() *provenance {
 	img := s.o.Image()

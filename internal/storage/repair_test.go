@@ -21,7 +21,7 @@ func TestOneBrokerRenewsTheSharedVotes(t *testing.T) {
 		votes       int
 	}{{first, first, 1}, {second, second, 0}, {second, first, 1}} {
 		m := buckettest.NewMemory()
-		s := &Store{raw: m, writtenID: "id", o: StoreOptions{
+		s := &Store{raw: m, writtenID: "id", o: storeOptions{
 			ClusterID: "cluster", Incarnation: c.own, Logger: slog.New(slog.DiscardHandler),
 			Image: func() *image.Image { return img },
 		}}

@@ -169,7 +169,7 @@ func (s *Parts) inheritRequest(ctx context.Context, storeID string) (kmsg.Reques
 		return decide.InheritNothingRequest()
 	}
 	s.Logger.Info("reading the old cluster's journal in the object store, to complete the recovery")
-	m, damaged, err := s.Store.OldMetadata(ctx, storeID)
+	m, damaged, err := s.Store.oldMetadata(ctx, storeID)
 	if err != nil {
 		return nil, fmt.Errorf("the first broker after a recovery must read in the object store which topics were "+
 			"tiered: %w. To give up what was uploaded after the recovered metadata, start once with "+

@@ -28,7 +28,7 @@ import (
 	"ottla/protocol/config"
 )
 
-// Cluster is the rest of the cluster, as an AccessWatch needs it.
+// Cluster is the rest of the cluster, as an accessWatch needs it.
 type Cluster interface {
 	Image() *image.Image
 	// Ask sends a command to another broker.
@@ -80,8 +80,8 @@ type Service struct {
 	running   sync.WaitGroup
 }
 
-// NewService returns a service, which the caller must close.
-func NewService(o Options) *Service {
+// newService returns a service, which the caller must close.
+func newService(o Options) *Service {
 	s := &Service{o: o, adopting: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -172,7 +172,7 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 		}
 	case status.Reclaim:
 		if err = s.o.Store.reclaim(ctx); err == nil { // the other cluster may have replaced objects
-			err = s.o.Cluster.Relist(ctx)
+			err = s.o.Cluster.relist(ctx)
 		}
 	case status.Release:
 		err = s.release(ctx)

@@ -28,8 +28,8 @@ func BucketConfig(v config.Values) bucket.Config {
 	}
 }
 
-// DefaultURL returns the URL of the store in a node's first log directory.
-func DefaultURL(logDir string) (string, error) {
+// defaultURL returns the URL of the store in a node's first log directory.
+func defaultURL(logDir string) (string, error) {
 	dir, err := filepath.Abs(filepath.Join(logDir, DefaultDirectory))
 	return bucket.DirectoryURL(dir), err
 }
@@ -40,8 +40,8 @@ const objectsInMemory = 3
 // memoryPerRun makes the spool's index a quarter of that memory, which follows the memory limit.
 const memoryPerRun = 384
 
-// TierSettings reads the settings of uploads and compaction.
-func TierSettings(v config.Values) tier.Settings {
+// tierSettings reads the settings of uploads and compaction.
+func tierSettings(v config.Values) tier.Settings {
 	objectBytes := v.Int("ottla.storage.object.bytes")
 	memoryBytes := max(objectsInMemory*objectBytes, 8<<20)
 	return tier.Settings{

@@ -9,7 +9,7 @@ import (
 func TestTheIndexOfTheSpoolShrinksWithTheObjects(t *testing.T) {
 	for objectBytes, want := range map[string]int{"67108864": 1 << 19, "4194304": 1 << 15} {
 		v := config.Values{Static: map[string]string{"ottla.storage.object.bytes": objectBytes}}
-		if got := TierSettings(v).SpoolRuns; got != want {
+		if got := tierSettings(v).SpoolRuns; got != want {
 			t.Errorf("%d runs with objects of %s bytes, want %d", got, objectBytes, want)
 		}
 	}

@@ -40,7 +40,7 @@ type Store struct {
 	Bucket bucket.Bucket
 
 	raw      bucket.Bucket // for the markers and probes, which are written before the process may write
-	o        StoreOptions
+	o        storeOptions
 	url      string // without secrets
 	metrics  *bucket.Metrics
 	keeper   *prefix.Keeper
@@ -56,7 +56,7 @@ type Store struct {
 	admitted atomic.Pointer[admittedRoot]   // nil unless the store is a directory
 	strayed  atomic.Bool                    // this node has written another copy of the store
 
-	journal    atomic.Pointer[journal.Journal] // nil before RunJournal
+	journal    atomic.Pointer[journal.Journal] // nil before runJournal
 	repairing  chan struct{}                   // a semaphore for repair
 	superseded atomic.Bool                     // see superseded.go
 
@@ -69,8 +69,8 @@ type Store struct {
 	refusedSince time.Time
 }
 
-// StoreOptions configure a Store.
-type StoreOptions struct {
+// storeOptions configure a Store.
+type storeOptions struct {
 	Config      bucket.Config // with a URL, FS and Metrics
 	Default     bool          // ottla.storage.url is not set
 	LogDir      string        // the first one
@@ -86,8 +86,8 @@ type StoreOptions struct {
 	Logger *slog.Logger
 }
 
-// OpenStore checks the settings of the store. It does no I/O.
-func OpenStore(o StoreOptions) (*Store, error) {
+// openStore checks the settings of the store. It does no I/O.
+func openStore(o storeOptions) (*Store, error) {
 	seen := newSeenFile(o.Config, o.LogDir)
 	o.Config.InUse = func() bool { return seen.has(o.Image().StorageID()) }
 	b, err := bucket.Open(o.Config)
@@ -241,9 +241,9 @@ func (s *Store) wrong(evidence error) error {
 	return fmt.Errorf("%s is %w: %w. %s", s.url, errWrongStore, evidence, advice)
 }
 
-// CheckBeforeRegistering returns nil if the broker sees the store with the given id. A broker that has
+// checkBeforeRegistering returns nil if the broker sees the store with the given id. A broker that has
 // seen it at the same URL before needs no answer, so that it can restart while the store is down.
-func (s *Store) CheckBeforeRegistering(ctx context.Context, id string) error {
+func (s *Store) checkBeforeRegistering(ctx context.Context, id string) error {
 	if s.seen.has(id) {
 		s.checkSuperseded(ctx, ownerCheckTimeout)
 		return nil

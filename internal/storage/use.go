@@ -47,9 +47,9 @@ func (s *Store) forgetRefusal() {
 	s.refusal = nil
 }
 
-// WhileInUse calls run whenever the cluster has adopted a store, with a context that ends when that
+// whileInUse calls run whenever the cluster has adopted a store, with a context that ends when that
 // changes. It returns when ctx ends, or with run's error.
-func (s *Store) WhileInUse(ctx context.Context, run func(context.Context) error) error {
+func (s *Store) whileInUse(ctx context.Context, run func(context.Context) error) error {
 	return s.forEachID(ctx, func(ctx context.Context, id string) error {
 		if id == "" {
 			return nil

@@ -20,11 +20,11 @@ const (
 	peerInterval = 30 * time.Second
 )
 
-// RunJournal runs the journal whenever the cluster has adopted a store, and meanwhile checks that the store
+// runJournal runs the journal whenever the cluster has adopted a store, and meanwhile checks that the store
 // remains the cluster's. It returns when ctx ends.
-func (s *Store) RunJournal(ctx context.Context, j *journal.Journal) error {
+func (s *Store) runJournal(ctx context.Context, j *journal.Journal) error {
 	s.journal.Store(j)
-	return s.WhileInUse(ctx, func(ctx context.Context) error {
+	return s.whileInUse(ctx, func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		var watching sync.WaitGroup
 		defer watching.Wait()

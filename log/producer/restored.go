@@ -20,7 +20,7 @@ func (s *State) Latest(id protocol.ProducerID, below protocol.Offset) (_ protoco
 	for _, e := range p.window {
 		all = append(all, batch.Header{
 			BaseOffset: e.FirstOffset(), LastOffsetDelta: e.OffsetDelta, MaxTimestamp: e.Timestamp,
-			ProducerID: id, ProducerEpoch: p.epoch, BaseSequence: e.FirstSequence(),
+			ProducerID: id, ProducerEpoch: p.epoch, BaseSequence: e.firstSequence(),
 		})
 	}
 	return p.epoch, all

@@ -48,9 +48,9 @@ var (
 	be         = binary.BigEndian
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-	// ErrSnapshot says that a producer snapshot is corrupt or of another version: the state is then rebuilt from an
+	// errSnapshot says that a producer snapshot is corrupt or of another version: the state is then rebuilt from an
 	// older one, or from the log.
-	ErrSnapshot = errors.New("producer snapshot is corrupt")
+	errSnapshot = errors.New("producer snapshot is corrupt")
 )
 
 // AppendSnapshot appends the file's bytes to dst, in the order of producer ids: equal states give equal bytes.
@@ -106,21 +106,21 @@ func (p *producer) appendEarlier(dst []byte) []byte {
 	return dst
 }
 
-// Load replaces the state by the one in a file's bytes. Errors wrap ErrSnapshot and leave the state as it was.
+// Load replaces the state by the one in a file's bytes. Errors wrap errSnapshot and leave the state as it was.
 func (s *State) Load(b []byte) error {
 	if len(b) < snapshotHeader {
-		return fmt.Errorf("%w: %d bytes", ErrSnapshot, len(b))
+		return fmt.Errorf("%w: %d bytes", errSnapshot, len(b))
 	}
 	if v := be.Uint16(b); v != snapshotVersion {
-		return fmt.Errorf("%w: version %d is not known", ErrSnapshot, v)
+		return fmt.Errorf("%w: version %d is not known", errSnapshot, v)
 	}
 	if stored, computed := be.Uint32(b[snapshotCRCAt:]), crc32.Checksum(b[snapshotBodyAt:], castagnoli); stored != computed {
-		return fmt.Errorf("%w: stored crc %d, computed crc %d", ErrSnapshot, stored, computed)
+		return fmt.Errorf("%w: stored crc %d, computed crc %d", errSnapshot, stored, computed)
 	}
 	count := int64(int32(be.Uint32(b[snapshotBodyAt:])))
 	b = b[snapshotHeader:]
 	if count < 0 || count*snapshotEntry > int64(len(b)) {
-		return fmt.Errorf("%w: %d producers in %d bytes", ErrSnapshot, count, len(b))
+		return fmt.Errorf("%w: %d producers in %d bytes", errSnapshot, count, len(b))
 	}
 	producers := make(map[protocol.ProducerID]*producer, count)
 	all := make([]*producer, 0, count)
@@ -130,7 +130,7 @@ func (s *State) Load(b []byte) error {
 			return err
 		}
 		if producers[id] != nil {
-			return fmt.Errorf("%w: producer %d occurs twice", ErrSnapshot, id)
+			return fmt.Errorf("%w: producer %d occurs twice", errSnapshot, id)
 		}
 		producers[id] = p
 		all = append(all, p)
@@ -150,19 +150,19 @@ func parseEarlier(b []byte, all []*producer) error {
 	}
 	for _, p := range all {
 		if len(b) == 0 {
-			return fmt.Errorf("%w: earlier batches are missing", ErrSnapshot)
+			return fmt.Errorf("%w: earlier batches are missing", errSnapshot)
 		}
 		n := int(b[0])
 		b = b[1:]
 		if n >= windowSize || n > 0 && len(p.window) == 0 || n*earlierEntry > len(b) {
-			return fmt.Errorf("%w: %d earlier batches in %d bytes", ErrSnapshot, n, len(b))
+			return fmt.Errorf("%w: %d earlier batches in %d bytes", errSnapshot, n, len(b))
 		}
 		last := p.window
 		p.window = nil
 		for ; n > 0; n, b = n-1, b[earlierEntry:] {
 			e := Entry{LastOffset: protocol.Offset(be.Uint64(b)), Timestamp: int64(be.Uint64(b[8:])), LastSequence: protocol.Sequence(be.Uint32(b[16:])), OffsetDelta: int32(be.Uint32(b[20:]))}
 			if e.LastSequence < protocol.NoSequence || e.LastOffset >= last[0].LastOffset || e.OffsetDelta < 0 || protocol.Offset(e.OffsetDelta) > e.LastOffset {
-				return fmt.Errorf("%w: an earlier batch has a field out of range", ErrSnapshot)
+				return fmt.Errorf("%w: an earlier batch has a field out of range", errSnapshot)
 			}
 			p.push(e)
 		}
@@ -171,7 +171,7 @@ func parseEarlier(b []byte, all []*producer) error {
 		}
 	}
 	if len(b) > 0 {
-		return fmt.Errorf("%w: %d trailing bytes", ErrSnapshot, len(b))
+		return fmt.Errorf("%w: %d trailing bytes", errSnapshot, len(b))
 	}
 	return nil
 }
@@ -193,11 +193,11 @@ func parseProducer(b []byte) (protocol.ProducerID, *producer, error) {
 	}
 	if id < 0 || p.epoch < protocol.NoProducerEpoch || p.coordinatorEpoch < -1 || p.txnFirst < protocol.NoOffset ||
 		last.LastSequence < protocol.NoSequence || last.LastOffset < protocol.NoOffset || last.LastOffset == math.MaxInt64 {
-		return 0, nil, fmt.Errorf("%w: producer %d has a field out of range", ErrSnapshot, id)
+		return 0, nil, fmt.Errorf("%w: producer %d has a field out of range", errSnapshot, id)
 	}
 	if last.LastOffset >= 0 {
 		if last.OffsetDelta < 0 || protocol.Offset(last.OffsetDelta) > last.LastOffset {
-			return 0, nil, fmt.Errorf("%w: producer %d has an offset delta of %d at offset %d", ErrSnapshot, id, last.OffsetDelta, last.LastOffset)
+			return 0, nil, fmt.Errorf("%w: producer %d has an offset delta of %d at offset %d", errSnapshot, id, last.OffsetDelta, last.LastOffset)
 		}
 		p.push(last)
 	}

@@ -77,10 +77,10 @@ func TestSnapshotKeepsWindows(t *testing.T) {
 	for at := range raw {
 		b := bytes.Clone(raw)
 		b[at] ^= 1
-		if err := new(State).Load(b); !errors.Is(err, ErrSnapshot) {
+		if err := new(State).Load(b); !errors.Is(err, errSnapshot) {
 			t.Fatalf("byte %d flipped: error %v", at, err)
 		}
-		if err := new(State).Load(raw[:at]); !errors.Is(err, ErrSnapshot) {
+		if err := new(State).Load(raw[:at]); !errors.Is(err, errSnapshot) {
 			t.Fatalf("cut after %d bytes: error %v", at, err)
 		}
 	}
@@ -111,7 +111,7 @@ func TestLoadRejects(t *testing.T) {
 		"offset below -1":     patched(snapshotHeader+14, 0x80),
 	} {
 		s := sample()
-		if err := s.Load(b); !errors.Is(err, ErrSnapshot) {
+		if err := s.Load(b); !errors.Is(err, errSnapshot) {
 			t.Errorf("%s: error %v", name, err)
 		}
 		if !bytes.Equal(s.AppendSnapshot(nil), good) {
@@ -121,7 +121,7 @@ func TestLoadRejects(t *testing.T) {
 	for at := range good {
 		b := bytes.Clone(good)
 		b[at] ^= 1
-		if err := new(State).Load(b); !errors.Is(err, ErrSnapshot) {
+		if err := new(State).Load(b); !errors.Is(err, errSnapshot) {
 			t.Fatalf("byte %d flipped: error %v", at, err)
 		}
 	}

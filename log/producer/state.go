@@ -42,8 +42,8 @@ type Entry struct {
 // FirstOffset is the offset of the batch's first record.
 func (e Entry) FirstOffset() protocol.Offset { return e.LastOffset - protocol.Offset(e.OffsetDelta) }
 
-// FirstSequence is the sequence of the batch's first record.
-func (e Entry) FirstSequence() protocol.Sequence {
+// firstSequence is the sequence of the batch's first record.
+func (e Entry) firstSequence() protocol.Sequence {
 	if e.LastSequence < 0 {
 		return protocol.NoSequence
 	}
@@ -130,7 +130,7 @@ func (p *producer) find(id batch.Identity) (Entry, bool) {
 		return Entry{}, false
 	}
 	for _, e := range p.window {
-		if e.LastSequence == id.LastSequence && e.FirstSequence() == id.FirstSequence {
+		if e.LastSequence == id.LastSequence && e.firstSequence() == id.FirstSequence {
 			return e, true
 		}
 	}

@@ -7,8 +7,8 @@ type Mount interface {
 	Close() error
 }
 
-// Mounts is what an FS knows of the mounted file systems that hold its files.
-type Mounts interface {
+// mounts is what an FS knows of the mounted file systems that hold its files.
+type mounts interface {
 	// Mount returns the file system whose top directory is dir. It is nil for any other directory, even
 	// one that is a mount point, and if the kernel or the file system does not promise what SyncAll needs.
 	Mount(dir string) Mount

@@ -20,7 +20,7 @@ import (
 
 // FS is a file system as the log uses it.
 type FS interface {
-	Mounts
+	mounts
 	// Create makes a new file for reading and writing; fs.ErrExist if the name is taken.
 	Create(name string) (File, error)
 	// Open opens an existing file for reading and writing.

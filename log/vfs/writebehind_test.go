@@ -163,7 +163,7 @@ func TestWriteBehindIsAFile(t *testing.T) {
 				want = want[:size]
 			case k < 16:
 				before := w.Waiting()
-				n, err := w.WriteOutDirect(alignedOnly{t: t, file: file, block: 16}, "f")
+				n, err := w.writeOutDirect(alignedOnly{t: t, file: file, block: 16}, "f")
 				head := before - w.Waiting() - int64(n) // went through the page cache
 				if direct += n; head < 0 || head >= 16 || err != nil && !file.full {
 					t.Fatalf("seed %d: wrote %d of %d bytes, and %d wait: %v", seed, n, before, w.Waiting(), err)

@@ -106,7 +106,7 @@ func (w *WriteBehind) WriteLaterDirect(p []byte, off int64) (int, error) {
 	return w.AppendDirect(p, off, false)
 }
 
-// AppendDirect is WriteLater, but all of p waits in memory for WriteOutDirect or WriteBlocks. Any other
+// AppendDirect is WriteLater, but all of p waits in memory for writeOutDirect or WriteBlocks. Any other
 // write-out puts it into the page cache as usual. With keepTail, written bytes stay in memory for a while
 // and serve reads. It does not wait for a direct write that is under way, except to reserve disk space.
 func (w *WriteBehind) AppendDirect(p []byte, off int64, keepTail bool) (int, error) {
@@ -169,7 +169,7 @@ func (w *WriteBehind) WithinTail(position, lag int64) bool {
 // DirectEnd is the position below which direct writes may have left gaps in the page cache.
 func (w *WriteBehind) DirectEnd() int64 { return w.direct.end.Load() }
 
-// WaitsForDirect tells whether WriteOutDirect has something to write.
+// WaitsForDirect tells whether writeOutDirect has something to write.
 func (w *WriteBehind) WaitsForDirect() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -218,8 +218,8 @@ func (w *WriteBehind) OpenDirect(fsys FS, name string) {
 	w.direct.file = f
 }
 
-// WriteOutDirect is OpenDirect and WriteBlocks.
-func (w *WriteBehind) WriteOutDirect(fsys FS, name string) (written int, err error) {
+// writeOutDirect is OpenDirect and WriteBlocks.
+func (w *WriteBehind) writeOutDirect(fsys FS, name string) (written int, err error) {
 	w.OpenDirect(fsys, name)
 	return w.WriteBlocks()
 }

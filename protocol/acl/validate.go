@@ -9,8 +9,8 @@ import (
 	"ottla/protocol"
 )
 
-// MaxTextBytes bounds the resource name, the principal and the host of one ACL together.
-const MaxTextBytes = 4096
+// maxTextBytes bounds the resource name, the principal and the host of one ACL together.
+const maxTextBytes = 4096
 
 // Validate returns INVALID_REQUEST, with Kafka's message where it has one, if a cannot be stored.
 func (a ACL) Validate() error {
@@ -29,8 +29,8 @@ func (a ACL) Validate() error {
 		return invalid("Invalid operation %s", placeholder(a.Operation))
 	case a.Permission != Allow && a.Permission != Deny:
 		return invalid("Invalid permissionType %s", placeholder(a.Permission))
-	case len(a.Name)+len(a.Principal)+len(a.Host) > MaxTextBytes:
-		return invalid("The resource name, principal and host of an ACL may have at most %d bytes together.", MaxTextBytes)
+	case len(a.Name)+len(a.Principal)+len(a.Host) > maxTextBytes:
+		return invalid("The resource name, principal and host of an ACL may have at most %d bytes together.", maxTextBytes)
 	case !utf8.ValidString(a.Name) || !utf8.ValidString(a.Principal) || !utf8.ValidString(a.Host):
 		return invalid("The resource name, principal and host of an ACL must be valid UTF-8.")
 	case !strings.Contains(a.Principal, ":"):

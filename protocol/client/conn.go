@@ -18,12 +18,12 @@ import (
 )
 
 var (
-	// ErrClosed is how a connection has ended that its owner closed.
-	ErrClosed = errors.New("connection to the node was closed")
+	// errClosed is how a connection has ended that its owner closed.
+	errClosed = errors.New("connection to the node was closed")
 	// ErrBusy refuses a call: so many are queued or in flight already as the options allow.
 	ErrBusy = errors.New("too many requests are queued for the other node")
-	// ErrOtherNode: another node has answered than the one that was wanted.
-	ErrOtherNode = errors.New("a different node answered at this address")
+	// errOtherNode: another node has answered than the one that was wanted.
+	errOtherNode = errors.New("a different node answered at this address")
 )
 
 // Reset tells whether a connection has ended as those of a process do that is no more: closed or reset by the other side. What timed out has not.
@@ -91,9 +91,9 @@ func (c *Conn) Err() error {
 	return c.cause
 }
 
-// Close ends the connection and waits for its goroutines: calls in flight get ErrClosed. It must not be called from a callback.
+// Close ends the connection and waits for its goroutines: calls in flight get errClosed. It must not be called from a callback.
 func (c *Conn) Close() {
-	c.fail(ErrClosed)
+	c.fail(errClosed)
 	c.running.Wait()
 }
 

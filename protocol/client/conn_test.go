@@ -48,10 +48,10 @@ func TestCallsArePipelinedAndMatched(t *testing.T) {
 			t.Errorf("connected to %+v at %s", c.Node(), c.Address())
 		}
 		c.Close()
-		if !errors.Is(c.Err(), ErrClosed) || Reset(c.Err()) {
+		if !errors.Is(c.Err(), errClosed) || Reset(c.Err()) {
 			t.Errorf("ended with %v", c.Err())
 		}
-		if _, err := c.Call(t.Context(), peer.KeyForward, 0, nil); !errors.Is(err, ErrClosed) {
+		if _, err := c.Call(t.Context(), peer.KeyForward, 0, nil); !errors.Is(err, errClosed) {
 			t.Errorf("a call after the end: %v", err)
 		}
 		n.stop()
@@ -65,7 +65,7 @@ func TestHelloErrorsAreDistinct(t *testing.T) {
 	}{
 		"wrong secret":  {func(n *node, o *Options) { o.Secret = secretOf(n.t, "another horse battery") }, peer.ErrWrongSecret},
 		"other cluster": {func(n *node, _ *Options) { n.is.ClusterID = "another" }, peer.ErrOtherCluster},
-		"other node":    {func(n *node, _ *Options) { n.is.ID = 9 }, ErrOtherNode},
+		"other node":    {func(n *node, _ *Options) { n.is.ID = 9 }, errOtherNode},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -363,7 +363,7 @@ func TestResetIsNoTimeout(t *testing.T) {
 			t.Errorf("%v is none", err)
 		}
 	}
-	for _, err := range []error{nil, context.DeadlineExceeded, ErrClosed, errBadReply, syscall.ETIMEDOUT} {
+	for _, err := range []error{nil, context.DeadlineExceeded, errClosed, errBadReply, syscall.ETIMEDOUT} {
 		if Reset(err) {
 			t.Errorf("%v is one", err)
 		}

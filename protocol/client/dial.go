@@ -20,7 +20,7 @@ type SecureFunc func(ctx context.Context, nc net.Conn, address string) (secured 
 var ErrSecurity = errors.New("cannot secure the connection")
 
 // Dial connects and says Hello. Errors: those of the dial and of Options.Secure; peer.ErrOtherCluster,
-// peer.ErrWrongSecret, peer.ErrNotANode, peer.ErrVersion, peer.ErrOldRelease; ErrOtherNode.
+// peer.ErrWrongSecret, peer.ErrNotANode, peer.ErrVersion, peer.ErrOldRelease; errOtherNode.
 func Dial(ctx context.Context, o Options, to Target) (*Conn, error) {
 	c, err := handshake(ctx, o, to)
 	if err != nil {
@@ -143,7 +143,7 @@ func (c *Conn) introduce([]byte) error {
 func (c *Conn) identify(caller *peer.Caller) error {
 	c.node, c.versions = caller.Node(), caller.Versions()
 	if c.target.Node != protocol.NoBroker && c.node.ID != c.target.Node {
-		return fmt.Errorf("%w: node %d, expected node %d", ErrOtherNode, c.node.ID, c.target.Node)
+		return fmt.Errorf("%w: node %d, expected node %d", errOtherNode, c.node.ID, c.target.Node)
 	}
 	if c.o.Self().ClusterID == "" {
 		return nil // the caller may only ask who is there, as a recovery does

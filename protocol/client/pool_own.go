@@ -59,6 +59,6 @@ func (p *Pool) connection(ctx context.Context, l *link) (*Conn, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-p.ctx.Done():
-		return nil, ErrClosed
+		return nil, errClosed
 	}
 }

@@ -118,7 +118,7 @@ func TestValidateTopic(t *testing.T) {
 
 func TestSecretsStayHidden(t *testing.T) {
 	const secret = "s3cret"
-	got := Redact(map[string]string{
+	got := redact(map[string]string{
 		"ssl.key.password": secret, "listener.name.internal.ssl.keystore.password": secret, "ssl.key.pasword": secret, "listener.name.x": secret,
 		"listener.name.internal.max.connections": "5", "num.partitions": "3",
 	})

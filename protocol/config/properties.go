@@ -14,8 +14,8 @@ import (
 // maxProperties bounds a property file, in bytes. A real one has a few thousand.
 const maxProperties = 1 << 20
 
-// ErrProperties says that a property file cannot be read as one.
-var ErrProperties = errors.New("malformed properties")
+// errProperties says that a property file cannot be read as one.
+var errProperties = errors.New("malformed properties")
 
 // ParseProperties reads a Java property file such as Kafka's server.properties: "key=value",
 // "key: value" or "key value" lines, comments that begin with # or !, lines continued by a
@@ -29,7 +29,7 @@ func ParseProperties(r io.Reader) (map[string]string, error) {
 	out := map[string]string{}
 	for number := 1; lines.Scan(); number++ {
 		if isUTF16(lines.Text()) {
-			return nil, fmt.Errorf("line %d: %w: UTF-16 or binary data; save the file as UTF-8", number, ErrProperties)
+			return nil, fmt.Errorf("line %d: %w: UTF-16 or binary data; save the file as UTF-8", number, errProperties)
 		}
 		line := decodeLine(lines.Text())
 		if line == "" || line == `\` || line[0] == '#' || line[0] == '!' {
@@ -51,7 +51,7 @@ func ParseProperties(r io.Reader) (map[string]string, error) {
 		out[key] = value
 	}
 	if limited.N <= 0 {
-		return nil, fmt.Errorf("%w: more than %d bytes", ErrProperties, maxProperties)
+		return nil, fmt.Errorf("%w: more than %d bytes", errProperties, maxProperties)
 	}
 	return out, lines.Err()
 }
@@ -164,7 +164,7 @@ func unescape(s string) (string, error) {
 func unicodeEscapes(s string) (r rune, used int, err error) {
 	first, ok := unicodeEscape(s)
 	if !ok {
-		return 0, 0, fmt.Errorf(`%w: \u needs four hexadecimal digits; write a backslash as \\`, ErrProperties)
+		return 0, 0, fmt.Errorf(`%w: \u needs four hexadecimal digits; write a backslash as \\`, errProperties)
 	}
 	if !utf16.IsSurrogate(first) {
 		return first, 6, nil

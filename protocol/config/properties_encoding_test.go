@@ -26,7 +26,7 @@ func TestParsePropertiesDecodesUTF8AndLatin1(t *testing.T) {
 
 func TestParsePropertiesRefusesUTF16(t *testing.T) {
 	for _, text := range []string{"\xff\xfea\x00=\x00", "\xfe\xff\x00a\x00=", "a\x00=\x00", "\x00a\x00=", "b=c\na\x00=\x00"} {
-		if _, err := ParseProperties(strings.NewReader(text)); !errors.Is(err, ErrProperties) {
+		if _, err := ParseProperties(strings.NewReader(text)); !errors.Is(err, errProperties) {
 			t.Errorf("%q: got %v", text, err)
 		}
 	}

@@ -37,7 +37,7 @@ func TestParseProperties(t *testing.T) {
 
 func TestParsePropertiesRefuses(t *testing.T) {
 	for _, text := range []string{`a=\u12`, `a=\uxyzw`, "ok=1\n\\u1=b", strings.Repeat("a=b\n", maxProperties), strings.Repeat("a", maxProperties+1)} {
-		if got, err := ParseProperties(strings.NewReader(text)); !errors.Is(err, ErrProperties) {
+		if got, err := ParseProperties(strings.NewReader(text)); !errors.Is(err, errProperties) {
 			t.Errorf("%.20q: %d properties, %v", text, len(got), err)
 		}
 	}

@@ -6,5 +6,5 @@ func MayBeSecret(scope Scope, name string) bool {
 	if d := Lookup(scope, name); d != nil {
 		return d.Sensitive
 	}
-	return scope == Broker && Redact(map[string]string{name: ""})[name] == Hidden
+	return scope == Broker && redact(map[string]string{name: ""})[name] == Hidden
 }

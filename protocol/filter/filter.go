@@ -25,9 +25,9 @@ import (
 // Limits of one filter.
 const (
 	MaxLength     = 4096 // bytes
-	MaxDepth      = 16   // nested parentheses and NOTs
-	MaxConditions = 64   // and therefore header names; an IN list is one condition
-	MaxPattern    = 63   // characters of a LIKE pattern, not counting %
+	maxDepth      = 16   // nested parentheses and NOTs
+	maxConditions = 64   // and therefore header names; an IN list is one condition
+	maxPattern    = 63   // characters of a LIKE pattern, not counting %
 )
 
 // Filter is a parsed filter. It never changes, so goroutines may share it.
@@ -36,7 +36,7 @@ type Filter struct {
 	slots map[string]int
 }
 
-// Slots is the number of different headers that the filter reads, at most MaxConditions.
+// Slots is the number of different headers that the filter reads, at most maxConditions.
 func (f *Filter) Slots() int { return len(f.slots) }
 
 // Slot returns the index of a header among the values for Match, if the filter reads it.

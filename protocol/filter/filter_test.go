@@ -83,10 +83,10 @@ var mistakes = []struct{ source, want string }{
 	{"a LIKE 1", "position 8: expected a pattern"},
 	{"a LIKE 'x!' ESCAPE '!'", "position 8: the pattern ends with"},
 	{"a LIKE 'x' ESCAPE ''", "position 19: ESCAPE takes one character"},
-	{"a LIKE '" + strings.Repeat("x", MaxPattern+1) + "'", "position 8: the pattern has more than 63"},
-	{strings.Repeat("(", MaxDepth+1) + "a = 1", "position 17: the filter is nested more than 16"},
-	{strings.Repeat("NOT ", MaxDepth+1) + "a = 1", "position 65: the filter is nested"},
-	{strings.Repeat("a=1 OR ", MaxConditions) + "a=1", "position 449: the filter has more than 64"},
+	{"a LIKE '" + strings.Repeat("x", maxPattern+1) + "'", "position 8: the pattern has more than 63"},
+	{strings.Repeat("(", maxDepth+1) + "a = 1", "position 17: the filter is nested more than 16"},
+	{strings.Repeat("NOT ", maxDepth+1) + "a = 1", "position 65: the filter is nested"},
+	{strings.Repeat("a=1 OR ", maxConditions) + "a=1", "position 449: the filter has more than 64"},
 	{strings.Repeat(" ", MaxLength) + "a = 1", "position 4097: the filter is longer than 4096"},
 }
 
@@ -130,8 +130,8 @@ func FuzzParse(f *testing.F) {
 func FuzzLike(f *testing.F) {
 	f.Add("%a_%ab", "aaxaab")
 	f.Add("a%%b_", "abü")
-	f.Add(strings.Repeat("%a", MaxPattern-1)+"b", strings.Repeat("a", 500))
-	f.Add(strings.Repeat("_", MaxPattern), strings.Repeat("a", MaxPattern))
+	f.Add(strings.Repeat("%a", maxPattern-1)+"b", strings.Repeat("a", 500))
+	f.Add(strings.Repeat("_", maxPattern), strings.Repeat("a", maxPattern))
 	f.Fuzz(func(t *testing.T, text, value string) {
 		p, err := compilePattern(text, noEscape)
 		if err != nil || !utf8.ValidString(text) || len(text) > MaxLength {

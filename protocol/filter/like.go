@@ -32,8 +32,8 @@ func compilePattern(text string, escape rune) (*pattern, error) {
 		case !escaped && c == '%':
 			p.stay |= p.final
 			continue
-		case p.final == 1<<MaxPattern:
-			return nil, fmt.Errorf("the pattern has more than %d characters besides %%", MaxPattern)
+		case p.final == 1<<maxPattern:
+			return nil, fmt.Errorf("the pattern has more than %d characters besides %%", maxPattern)
 		}
 		p.final <<= 1
 		if !escaped && c == '_' {

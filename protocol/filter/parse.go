@@ -97,8 +97,8 @@ func (p *parser) not() *node {
 	if !p.at("NOT") && !p.at("(") {
 		return p.condition()
 	}
-	if p.depth == MaxDepth {
-		p.fail(p.next, "the filter is nested more than %d levels deep", MaxDepth)
+	if p.depth == maxDepth {
+		p.fail(p.next, "the filter is nested more than %d levels deep", maxDepth)
 		return nil
 	}
 	p.depth++
@@ -160,8 +160,8 @@ func (p *parser) header() int {
 	} else if p.next.kind != tokenHeader {
 		p.expected("a header name")
 	}
-	if p.conditions++; p.conditions > MaxConditions {
-		p.fail(p.next, "the filter has more than %d conditions", MaxConditions)
+	if p.conditions++; p.conditions > maxConditions {
+		p.fail(p.next, "the filter has more than %d conditions", maxConditions)
 	}
 	if p.declare != nil && strings.HasPrefix(p.source[p.next.to:], "[") {
 		p.fail(p.next, "filters have no square brackets; write an index after a dot, as in %s.0", p.next.text)

@@ -26,7 +26,7 @@ type Tables interface {
 // Storage is a broker's object store. A method with done does not wait, and calls it once, within a limit of its own.
 type Storage interface {
 	Tables
-	TieringSwitch
+	tieringSwitch
 	// BackupMayPredate reports whether the backup may have a moment before a time.
 	BackupMayPredate(time.Time) bool
 	// Adopt makes sure that all brokers see the same object store, and records it as the cluster's. With

@@ -18,8 +18,8 @@ import (
 	"ottla/protocol/config"
 )
 
-// TieringSwitch is the part of Storage whose methods wait for the topic's replicas.
-type TieringSwitch interface {
+// tieringSwitch is the part of Storage whose methods wait for the topic's replicas.
+type tieringSwitch interface {
 	// CountSwitchOff returns how many records switching a topic's tiering off would delete.
 	CountSwitchOff(ctx context.Context, topic string) (int64, error)
 	// PrepareSwitchOff makes the replicas of each partition agree on the offset at which it will start, or returns
@@ -33,7 +33,7 @@ type switchOff struct {
 	validateOnly bool
 	topics       map[string]map[string]string // the configs that req sets for each
 
-	replicas TieringSwitch // nil on a controller without a broker
+	replicas tieringSwitch // nil on a controller without a broker
 	submit   func(kmsg.Request, func(kmsg.Response, error))
 }
 

@@ -202,7 +202,7 @@ func TestErrorsKeepTheirKindOverTheWire(t *testing.T) {
 
 func TestSecret(t *testing.T) {
 	for _, text := range []string{"", "short", strings.Repeat("x", 15), strings.Repeat("x", 1025), "two lines are\nno secret", "   spaces only around   x "[:16]} {
-		if _, err := ParseSecret(text); !errors.Is(err, ErrSecret) || text != "" && strings.Contains(err.Error(), text) {
+		if _, err := ParseSecret(text); !errors.Is(err, errSecret) || text != "" && strings.Contains(err.Error(), text) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

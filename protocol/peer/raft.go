@@ -107,18 +107,18 @@ type Assembly struct {
 // ends the one before; later ones of a message that is not under way are ignored. An error means that the message is lost: a chunk does not follow the one before, or it is larger than Max.
 func (a *Assembly) Add(c Chunk) ([]byte, error) {
 	if c.Offset == 0 {
-		a.Drop()
+		a.drop()
 		a.id, a.total = c.ID, c.Total
 	}
 	switch {
 	case c.ID != a.id || a.total == 0:
 		return nil, nil
 	case c.Total > a.Max:
-		a.Drop()
+		a.drop()
 		return nil, fmt.Errorf("chunked raft message of %d bytes exceeds the limit of %d: %w",
 			c.Total, a.Max, ErrMalformed)
 	case c.Total != a.total || c.Offset != int64(len(a.have)) || c.Offset+int64(len(c.Bytes)) > c.Total:
-		a.Drop()
+		a.drop()
 		return nil, fmt.Errorf("chunk at offset %d of raft message %d is out of order: %w",
 			c.Offset, c.ID, ErrMalformed)
 	}
@@ -127,12 +127,12 @@ func (a *Assembly) Add(c Chunk) ([]byte, error) {
 		return nil, nil
 	}
 	whole := a.have
-	a.Drop()
+	a.drop()
 	return whole, nil
 }
 
-// Drop forgets what has come of a message.
-func (a *Assembly) Drop() { a.id, a.total, a.have = 0, 0, nil }
+// drop forgets what has come of a message.
+func (a *Assembly) drop() { a.id, a.total, a.have = 0, 0, nil }
 
 // Held is the bytes that it holds.
 func (a *Assembly) Held() int { return cap(a.have) }

@@ -19,8 +19,8 @@ const (
 	mintedSize = 32
 )
 
-// ErrSecret says what is wrong with a secret's text, and never the text.
-var ErrSecret = errors.New("the cluster's secret")
+// errSecret says what is wrong with a secret's text, and never the text.
+var errSecret = errors.New("the cluster's secret")
 
 // MintSecret makes the text of a new secret, without a line end.
 func MintSecret() string {
@@ -29,17 +29,17 @@ func MintSecret() string {
 	return base64.RawURLEncoding.EncodeToString(b[:])
 }
 
-// ParseSecret reads the text of a secret: white space around it does not count. ErrSecret: it is shorter than 16 characters or longer than 1024, or has more than one line.
+// ParseSecret reads the text of a secret: white space around it does not count. errSecret: it is shorter than 16 characters or longer than 1024, or has more than one line.
 func ParseSecret(text string) (Secret, error) {
 	text = strings.TrimSpace(text)
 	switch {
 	case len(text) < minSecret:
 		return Secret{}, fmt.Errorf("%w has only %d characters and can be guessed: use at least %d",
-			ErrSecret, len(text), minSecret)
+			errSecret, len(text), minSecret)
 	case len(text) > maxSecret:
-		return Secret{}, fmt.Errorf("%w has more than %d characters", ErrSecret, maxSecret)
+		return Secret{}, fmt.Errorf("%w has more than %d characters", errSecret, maxSecret)
 	case strings.ContainsAny(text, "\r\n"):
-		return Secret{}, fmt.Errorf("%w has more than one line", ErrSecret)
+		return Secret{}, fmt.Errorf("%w has more than one line", errSecret)
 	}
 	return Secret{[]byte(text)}, nil
 }

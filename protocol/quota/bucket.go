@@ -53,10 +53,10 @@ func (b *Buckets) Take(t *Table, user, clientID string, amount float64, strict b
 
 // owing is the time until a bucket that is overdrawn is empty.
 func owing(tokens, limit float64) time.Duration {
-	if seconds := -tokens / limit; seconds < MaxWait.Seconds() {
+	if seconds := -tokens / limit; seconds < maxWait.Seconds() {
 		return time.Duration(max(seconds, 0) * float64(time.Second))
 	}
-	return MaxWait
+	return maxWait
 }
 
 // sweep forgets, now and then, who has taken nothing for so long that the bucket is full: that takes as long as is remembered, and longer only for who owes.

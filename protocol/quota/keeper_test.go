@@ -46,7 +46,7 @@ func TestWait(t *testing.T) {
 	if d := use(1000); d != 0 {
 		t.Errorf("after the memory's end: %v", d)
 	}
-	if d := use(math.MaxFloat64); d != MaxWait {
+	if d := use(math.MaxFloat64); d != maxWait {
 		t.Errorf("for ever: %v", d)
 	}
 }
@@ -125,7 +125,7 @@ func TestBuckets(t *testing.T) {
 		{3 * time.Second, 1, true, false, 0},            // empty, and nothing owed
 		{time.Hour, 23, true, false, 0},                 // full again, and no more than that
 		{0, 1, true, true, time.Second / 2},             //
-		{time.Second / 2, 1e300, false, false, MaxWait}, //
+		{time.Second / 2, 1e300, false, false, maxWait}, //
 	} {
 		now = now.Add(c.after)
 		if wait, denied := b.Take(table, "u", "c", c.amount, c.strict, now); wait != c.wait || denied != c.denied {

@@ -48,16 +48,16 @@ func (r *rate) recent(now time.Time, w Windows) (used float64, over time.Duratio
 	return used, over
 }
 
-// MaxWait is the longest wait: what Kafka's answers can tell.
-const MaxWait = math.MaxInt32 * time.Millisecond
+// maxWait is the longest wait: what Kafka's answers can tell.
+const maxWait = math.MaxInt32 * time.Millisecond
 
 // wait is how long nothing may be used, until all that was is within the limit.
 func wait(used, limit float64, over time.Duration) time.Duration {
 	if used <= limit*over.Seconds() {
 		return 0
 	}
-	if seconds := used/limit - over.Seconds(); seconds < MaxWait.Seconds() { // a limit of zero gives infinity
+	if seconds := used/limit - over.Seconds(); seconds < maxWait.Seconds() { // a limit of zero gives infinity
 		return time.Duration(seconds * float64(time.Second))
 	}
-	return MaxWait
+	return maxWait
 }

@@ -164,7 +164,7 @@ func (c *Client) bearerLogin(ctx context.Context, conn *loginConn) error {
 }
 
 func (c *Client) scramLogin(conn *loginConn, byMetadata bool) error {
-	m, _ := ScramMechanismOf(c.mechanism)
+	m, _ := scramMechanismOf(c.mechanism)
 	nonce := rand.Text()
 	first := "n=" + nameEscaper.Replace(c.user) + ",r=" + nonce
 	if !byMetadata {

@@ -28,8 +28,8 @@ const (
 	MaxIterations = 16384
 )
 
-// ScramMechanismOf returns the mechanism of this name, and false if it is not a SCRAM mechanism.
-func ScramMechanismOf(name string) (ScramMechanism, bool) {
+// scramMechanismOf returns the mechanism of this name, and false if it is not a SCRAM mechanism.
+func scramMechanismOf(name string) (ScramMechanism, bool) {
 	switch name {
 	case ScramSHA256:
 		return SHA256, true

@@ -21,7 +21,7 @@ type Form struct {
 }
 
 const (
-	base32Letters = "234567abcdefghijklmnopqrstuvwxyz" // of NewSalt
+	base32Letters = "234567abcdefghijklmnopqrstuvwxyz" // of newSalt
 	base36Letters = "0123456789abcdefghijklmnopqrstuvwxyz"
 
 	// Kafka's tools print a random number of javaBits bits in base 36, so the size varies.

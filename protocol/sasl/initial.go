@@ -48,7 +48,7 @@ func ParseInitialUsers(text string) ([]InitialUser, error) {
 
 func parseInitialUser(text string) (user InitialUser, rest string, err error) {
 	name, text, _ := strings.Cut(text, "=[")
-	mechanism, ok := ScramMechanismOf(name)
+	mechanism, ok := scramMechanismOf(name)
 	if !ok {
 		return user, "", errors.New("expected SCRAM-SHA-256=[...] or SCRAM-SHA-512=[...]")
 	}
@@ -104,7 +104,7 @@ func initialCredential(m ScramMechanism, fields map[string]string) (Credential, 
 	switch {
 	case fields["password"] != "":
 		if len(salt) == 0 {
-			salt = NewSalt()
+			salt = newSalt()
 		}
 		salted, err = m.SaltPassword(fields["password"], salt, iterations)
 	case fields["saltedpassword"] == "" || len(salt) == 0:
@@ -118,20 +118,20 @@ func initialCredential(m ScramMechanism, fields map[string]string) (Credential, 
 	return m.Credential(salted, salt, iterations), err
 }
 
-// NewSalt returns a random salt. Like those of Kafka's tools it is 26 lower-case letters and digits.
-func NewSalt() []byte { return []byte(strings.ToLower(rand.Text())) }
+// newSalt returns a random salt. Like those of Kafka's tools it is 26 lower-case letters and digits.
+func newSalt() []byte { return []byte(strings.ToLower(rand.Text())) }
 
 // FormatInitialUser returns an entry for InitialUsersSetting that does not reveal the password.
 // The entry is still a secret: a SCRAM client can log in with the salted password.
 func FormatInitialUser(mechanism, name, password string) (string, error) {
-	m, ok := ScramMechanismOf(mechanism)
+	m, ok := scramMechanismOf(mechanism)
 	switch {
 	case !ok:
 		return "", fmt.Errorf("%q is not SCRAM-SHA-256 or SCRAM-SHA-512", mechanism)
 	case name == "" || strings.Contains(name, `"`):
 		return "", errors.New("the user name must not be empty or contain a double quote")
 	}
-	salt := NewSalt()
+	salt := newSalt()
 	salted, err := m.SaltPassword(password, salt, MinIterations)
 	if err != nil {
 		return "", err

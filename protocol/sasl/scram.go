@@ -23,7 +23,7 @@ type scramServer struct {
 }
 
 func newScramServer(set *settings, module map[string]string) *scramServer {
-	hash, _ := ScramMechanismOf(set.mechanism)
+	hash, _ := scramMechanismOf(set.mechanism)
 	s := &scramServer{
 		hash: hash, credentials: set.Credentials, throttle: set.Throttle, initial: map[string]Credential{},
 		tokenKey: TokenKey(set.text(tokenKeySetting)),
@@ -115,7 +115,7 @@ func (s *scramServer) tokenAccount(id string) account {
 
 func derivedAccount(name, password string) account {
 	return account{
-		Credential: Credential{Salt: NewSalt(), Iterations: MinIterations}, password: password, identity: userIdentity(name),
+		Credential: Credential{Salt: newSalt(), Iterations: MinIterations}, password: password, identity: userIdentity(name),
 	}
 }
 

@@ -112,7 +112,7 @@ func FuzzSession(f *testing.F) {
 	f.Add(uint8(1), []byte("n,a=a=2Cb,n=a=2Cb,r=abc,tokenauth=true"), []byte("c=biws,r=abc,p=AAAA"))
 	f.Add(uint8(1), []byte("n,,n=node,r=abc,ottlanode=true"), []byte("c=biws,r=,x=y,p="))
 	f.Add(uint8(2), []byte("n,,\x01auth=Bearer eyJhbGciOiJFUzI1NiJ9.e30.AAAA\x01k=v\x01\x01"), []byte{1})
-	secret := string(NewSalt())
+	secret := string(newSalt())
 	s := serverOf(f, optionsOf(append(newProvider(f).settings(), "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,OAUTHBEARER",
 		"plain.sasl.jaas.config="+PlainModule+" required user_alice="+secret+";", tokenKeySetting+"="+secret,
 		"scram-sha-256.sasl.jaas.config="+ScramModule+" required username=node password="+secret+";")...))

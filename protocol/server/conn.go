@@ -113,7 +113,7 @@ func (c *Conn) run(listener *ListenerOptions) {
 		retry.SleepOrWake(context.Background(), c.admission.delay-time.Since(accepted), c.server.stop)
 	}
 	closedByHandler := errors.As(err, new(*closeError))
-	if closedByHandler || errors.Is(err, ErrShutdown) {
+	if closedByHandler || errors.Is(err, errShutdown) {
 		c.drain()
 	}
 	c.sendCloseNotify()
@@ -185,7 +185,7 @@ func (c *Conn) logEnd() {
 	cause := c.closeCause()
 	for _, normal := range []error{
 		io.EOF, io.ErrClosedPipe, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE,
-		errIdle, errHandshake, ErrShutdown, ErrStarting,
+		errIdle, errHandshake, errShutdown, ErrStarting,
 	} {
 		if cause == nil || errors.Is(cause, normal) {
 			return

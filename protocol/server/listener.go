@@ -40,7 +40,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, name string) error {
 func (s *Server) ServeListener(ctx context.Context, l net.Listener, o ListenerOptions) error {
 	if !s.addListener(l) {
 		_ = l.Close()
-		return ErrShutdown
+		return errShutdown
 	}
 	defer s.removeListener(l)
 	unhook := context.AfterFunc(ctx, func() { _ = l.Close() })

@@ -208,7 +208,7 @@ func TestTheEndOfANodesConnectionIsTold(t *testing.T) {
 		node = f.dial()
 		ask(t, node, "node")
 		f.shutdown()
-		if e := <-ends; !errors.Is(e.cause, ErrShutdown) || len(ends) != 0 {
+		if e := <-ends; !errors.Is(e.cause, errShutdown) || len(ends) != 0 {
 			t.Errorf("%+v, and %d more", e, len(ends))
 		}
 	})

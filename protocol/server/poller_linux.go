@@ -71,7 +71,7 @@ func (l *batchPoller) open() error {
 
 // close ends the goroutine. The caller has closed all sockets and stopped accepting connections.
 func (l *batchPoller) close() {
-	l.once.Do(func() { l.err = ErrShutdown })
+	l.once.Do(func() { l.err = errShutdown })
 	l.writers.goroutines.Wait()
 	if l.ended == nil {
 		return

@@ -32,7 +32,7 @@ type reader struct {
 // frameRate extends the frame timeout by one second for so many bytes of the frame.
 const frameRate = 64 << 10
 
-var errStopped = fmt.Errorf("stopped reading requests: %w", ErrShutdown)
+var errStopped = fmt.Errorf("stopped reading requests: %w", errShutdown)
 
 func (r *reader) init(c *Conn) {
 	r.conn, r.lastUsed, r.readFn = c, time.Now(), r.readReady

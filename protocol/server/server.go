@@ -136,8 +136,8 @@ func New(o Options) *Server {
 	return s
 }
 
-// ErrShutdown is what Serve returns on a server that was shut down before.
-var ErrShutdown = errors.New("server is shut down")
+// errShutdown is what Serve returns on a server that was shut down before.
+var errShutdown = errors.New("server is shut down")
 
 // ErrStarting is the cause with which a dispatcher closes a connection that has come before the
 // node is ready for it. Clients retry, so the server does not log it.
@@ -166,7 +166,7 @@ func (s *Server) accept(nc net.Conn, listener *ListenerOptions) {
 // admit gives c a slot, after which the caller must run it, or closes it.
 func (s *Server) admit(c *Conn) bool {
 	s.mu.Lock()
-	err := ErrShutdown
+	err := errShutdown
 	var evicted *Conn
 	if !s.stopped {
 		evicted, err = s.conns.add(c)

@@ -389,7 +389,7 @@ func TestServeEndsWithItsContext(t *testing.T) {
 		}
 		wantClosed(t, c)
 		l, _ = n.Listen("10.0.0.1:9093")
-		if err := s.Serve(t.Context(), l, "LATE"); !errors.Is(err, ErrShutdown) {
+		if err := s.Serve(t.Context(), l, "LATE"); !errors.Is(err, errShutdown) {
 			t.Errorf("serve after shutdown: %v", err)
 		}
 	})

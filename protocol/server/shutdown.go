@@ -41,7 +41,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-drain.C:
 	case <-ctx.Done():
 	}
-	open := s.advanceAll(connClosed, ErrShutdown)
+	open := s.advanceAll(connClosed, errShutdown)
 	<-done
 	if open > 0 {
 		s.log.Warn("closed connections at shutdown: their clients did not read the remaining responses",

@@ -79,17 +79,17 @@ func NewCache(o Options) *Cache {
 	return c
 }
 
-// Stats is what a Cache holds, and how often a session gave way to another since the start.
-type Stats struct {
+// stats is what a Cache holds, and how often a session gave way to another since the start.
+type stats struct {
 	Sessions, Partitions int
 	Evictions            uint64
 }
 
-// Stats counts.
-func (c *Cache) Stats() Stats {
+// stats counts.
+func (c *Cache) stats() stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return Stats{Sessions: len(c.sessions), Partitions: c.partitions, Evictions: c.evictions}
+	return stats{Sessions: len(c.sessions), Partitions: c.partitions, Evictions: c.evictions}
 }
 
 // ErrInUse is INVALID_FETCH_SESSION_EPOCH of a session whose last request is not answered yet: on the same connection the next one's turn comes after that.

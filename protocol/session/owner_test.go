@@ -50,7 +50,7 @@ func TestASessionKeepsNoNameThatIsTooLongForATopic(t *testing.T) {
 	next := fetch{version: 12, replica: -1, id: x.SessionID(), epoch: 1, want: long}
 	x.End()
 	err := c.Begin(protocol.Anonymous, x, next.scanner(t), m, start)
-	if !errors.Is(err, kerr.FetchSessionIDNotFound) || c.Stats() != (Stats{}) {
-		t.Fatalf("error %v, and the cache holds %+v", err, c.Stats())
+	if !errors.Is(err, kerr.FetchSessionIDNotFound) || c.stats() != (stats{}) {
+		t.Fatalf("error %v, and the cache holds %+v", err, c.stats())
 	}
 }

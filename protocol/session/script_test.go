@@ -93,7 +93,7 @@ func (s *script) command(words []string) []string {
 	case "end":
 		return s.end(words[1], words[2:])
 	case "stats":
-		return []string{fmt.Sprintf("%+v", s.cache.Stats())}
+		return []string{fmt.Sprintf("%+v", s.cache.stats())}
 	default:
 		s.t.Fatalf("unknown command %q", words)
 	}

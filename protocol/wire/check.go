@@ -11,7 +11,7 @@ import (
 // but Kafka reads no such string, and kmsg writes none.
 const MaxString = math.MaxInt16
 
-// Check walks the body of a request by its key's schema: every length and count must fit into what is left, every section of tags keep within MaxTags and MaxTagBytes,
+// Check walks the body of a request by its key's schema: every length and count must fit into what is left, every section of tags keep within maxTags and maxTagBytes,
 // and nothing be null that may not be. allocates is what kmsg will allocate to decode it, in bytes, never less.
 // What is left over counts for nothing, as in Apache Kafka: librdkafka leaves three bytes behind when it asks for the Metadata of all topics.
 // Check allocates nothing; its work is linear in the body and its depth is that of the schema.
@@ -20,13 +20,13 @@ func Check(key, version int16, body []byte) (allocates int, err error) {
 		return 0, fmt.Errorf("API key %d version %d: %w", key, version, ErrUnsupported)
 	}
 	r := requests[key]
-	w := walk{cursor: cursor{b: body}, version: int8(version), flexible: version >= r.flexible, tagBytes: MaxTagBytes}
+	w := walk{cursor: cursor{b: body}, version: int8(version), flexible: version >= r.flexible, tagBytes: maxTagBytes}
 	if key == int16(kmsg.DescribeCluster) { // protocol.RegistryTag carries a schema
 		w.tagBytes = MaxAdminFrame
 	}
 	w.structure(r.root)
 	if w.bad {
-		return 0, fmt.Errorf("API key %d version %d, body of %d bytes: %w", key, version, len(body), ErrMalformed)
+		return 0, fmt.Errorf("API key %d version %d, body of %d bytes: %w", key, version, len(body), errMalformed)
 	}
 	return int(w.allocates), nil
 }

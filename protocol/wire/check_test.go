@@ -54,7 +54,7 @@ func TestCheckRefusesEveryTruncation(t *testing.T) {
 	everyRequest(func(key, version int16) {
 		body := encoded(r, key, version)
 		for n := range body {
-			if _, err := Check(key, version, body[:n]); !errors.Is(err, ErrMalformed) {
+			if _, err := Check(key, version, body[:n]); !errors.Is(err, errMalformed) {
 				t.Fatalf("key %d version %d cut from %d to %d bytes: %v", key, version, len(body), n, err)
 			}
 		}
@@ -108,7 +108,7 @@ func TestDecodeAllocatesNoMoreThanForetold(t *testing.T) {
 }
 
 func TestDecodeCountsUnknownTags(t *testing.T) {
-	for n := 1; n <= MaxTags; n++ {
+	for n := 1; n <= maxTags; n++ {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Version = 9
 		req.Topics = make([]kmsg.MetadataRequestTopic, 200)
@@ -149,7 +149,7 @@ func TestDecodeTooLarge(t *testing.T) {
 	req.Topics = make([]kmsg.CreateTopicsRequestTopic, 100_000)
 	req.Version = 7
 	body := req.AppendTo(nil)
-	if err := Decode(kmsg.NewPtrCreateTopicsRequest(), 7, body); !errors.Is(err, ErrTooLarge) {
+	if err := Decode(kmsg.NewPtrCreateTopicsRequest(), 7, body); !errors.Is(err, errTooLarge) {
 		t.Fatalf("got %v", err)
 	}
 	checkedDecode(t, req.Key(), 7, body)
@@ -180,19 +180,19 @@ func TestCheckBounds(t *testing.T) {
 		{"negative key", -1, 0, nil, ErrUnsupported},
 		{"version too new", 16, 6, nil, ErrUnsupported},
 		{"negative version", 16, -1, nil, ErrUnsupported},
-		{"most tags", 16, 5, tagSection(MaxTags, 0), nil},
-		{"too many tags", 16, 5, tagSection(MaxTags+1, 0), ErrMalformed},
-		{"largest tags", 16, 5, tagSection(2, MaxTagBytes/2), nil},
-		{"too large tags", 16, 5, tagSection(2, MaxTagBytes/2+1), ErrMalformed},
-		{"null array", 20, 0, []byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0}, ErrMalformed},
+		{"most tags", 16, 5, tagSection(maxTags, 0), nil},
+		{"too many tags", 16, 5, tagSection(maxTags+1, 0), errMalformed},
+		{"largest tags", 16, 5, tagSection(2, maxTagBytes/2), nil},
+		{"too large tags", 16, 5, tagSection(2, maxTagBytes/2+1), errMalformed},
+		{"null array", 20, 0, []byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0}, errMalformed},
 		{"null array where allowed", 3, 1, []byte{0xff, 0xff, 0xff, 0xff}, nil},
-		{"null array where not yet allowed", 3, 0, []byte{0xff, 0xff, 0xff, 0xff}, ErrMalformed},
-		{"negative count", 3, 1, []byte{0xff, 0xff, 0xff, 0xfe}, ErrMalformed},
+		{"null array where not yet allowed", 3, 0, []byte{0xff, 0xff, 0xff, 0xff}, errMalformed},
+		{"negative count", 3, 1, []byte{0xff, 0xff, 0xff, 0xfe}, errMalformed},
 		{"longest string", 16, 4, stateFilter(MaxString), nil},
-		{"too long string", 16, 4, stateFilter(MaxString + 1), ErrMalformed},
-		{"negative string", 17, 0, []byte{0xff, 0xfe}, ErrMalformed},
-		{"uvarint beyond 32 bits", 3, 9, []byte{0xff, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0, 0}, ErrMalformed},
-		{"uvarint of six bytes", 3, 9, []byte{0x81, 0x80, 0x80, 0x80, 0x80, 0, 0, 0, 0, 0}, ErrMalformed},
+		{"too long string", 16, 4, stateFilter(MaxString + 1), errMalformed},
+		{"negative string", 17, 0, []byte{0xff, 0xfe}, errMalformed},
+		{"uvarint beyond 32 bits", 3, 9, []byte{0xff, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0, 0}, errMalformed},
+		{"uvarint of six bytes", 3, 9, []byte{0x81, 0x80, 0x80, 0x80, 0x80, 0, 0, 0, 0, 0}, errMalformed},
 		{"uvarint longer than needed", 3, 9, []byte{0x81, 0x80, 0x80, 0, 0, 0, 0, 0}, nil},
 	} {
 		if _, err := Check(c.key, c.version, c.body); !errors.Is(err, c.want) {

@@ -136,11 +136,11 @@ type tags struct {
 
 func (c *cursor) tags() tags {
 	n := c.uvarint()
-	if n > MaxTags {
+	if n > maxTags {
 		c.fail()
 		n = 0
 	}
-	return tags{left: int(n), bytes: MaxTagBytes}
+	return tags{left: int(n), bytes: maxTagBytes}
 }
 
 // next gives the next tagged field as a cursor of its own, false at the end or when c has gone bad.

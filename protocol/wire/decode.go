@@ -8,7 +8,7 @@ import (
 
 // Decode fills req from the body of a request of the given version: Check first, then kmsg. Slices of bytes in req alias body; strings do not.
 //
-// ErrMalformed: the body does not follow the schema. ErrTooLarge: kmsg would allocate more than max(4 * len(body), 4 MiB) for it.
+// errMalformed: the body does not follow the schema. errTooLarge: kmsg would allocate more than max(4 * len(body), 4 MiB) for it.
 // ErrUnsupported: no schema for this version.
 func Decode(req kmsg.Request, version int16, body []byte) (err error) {
 	allocates, err := Check(req.Key(), version, body)
@@ -17,16 +17,16 @@ func Decode(req kmsg.Request, version int16, body []byte) (err error) {
 	}
 	if limit := max(min(decodeFactor*len(body), len(body)+decodeExcess), decodeFloor); allocates > limit {
 		return fmt.Errorf("API key %d version %d would allocate %d bytes for a body of %d bytes: %w",
-			req.Key(), version, allocates, len(body), ErrTooLarge)
+			req.Key(), version, allocates, len(body), errTooLarge)
 	}
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("API key %d version %d, decoder panicked with %v: %w", req.Key(), version, r, ErrMalformed)
+			err = fmt.Errorf("API key %d version %d, decoder panicked with %v: %w", req.Key(), version, r, errMalformed)
 		}
 	}()
 	req.SetVersion(version)
 	if err := req.ReadFrom(body); err != nil {
-		return fmt.Errorf("API key %d version %d, %w: %w", req.Key(), version, err, ErrMalformed)
+		return fmt.Errorf("API key %d version %d, %w: %w", req.Key(), version, err, errMalformed)
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ type FetchPartition struct {
 	HighWatermark      protocol.Offset // a follower's; UnknownHighWatermark where it does not tell
 }
 
-// Reset starts on a body. The scanner and what it hands out alias it. ErrUnsupported or ErrMalformed leave a scanner without topics.
+// Reset starts on a body. The scanner and what it hands out alias it. ErrUnsupported or errMalformed leave a scanner without topics.
 func (s *FetchScanner) Reset(version int16, body []byte) error {
 	*s = FetchScanner{version: version, ReplicaID: protocol.NoBroker, ReplicaEpoch: -1, SessionEpoch: FinalSessionEpoch}
 	if version < minFetchVersion || version > maxFetchVersion {
@@ -94,7 +94,7 @@ func (s *FetchScanner) Reset(version int16, body []byte) error {
 	s.readBack()
 	if s.c.bad {
 		*s = FetchScanner{version: version}
-		return fmt.Errorf("fetch version %d, body of %d bytes: %w", version, len(body), ErrMalformed)
+		return fmt.Errorf("fetch version %d, body of %d bytes: %w", version, len(body), errMalformed)
 	}
 	s.Rewind()
 	return nil

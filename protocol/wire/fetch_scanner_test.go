@@ -61,7 +61,7 @@ func compareFetch(t *testing.T, version int16, body []byte) error {
 		return err
 	}
 	want := kmsg.NewPtrFetchRequest()
-	if err := Decode(want, version, body); err != nil && !errors.Is(err, ErrTooLarge) {
+	if err := Decode(want, version, body); err != nil && !errors.Is(err, errTooLarge) {
 		t.Fatalf("version %d: scanned, but %v", version, err)
 	} else if err == nil {
 		equalRequests(t, scanFetch(&s), want)
@@ -113,7 +113,7 @@ func TestFetchScannerRefuses(t *testing.T) {
 	for version := int16(minFetchVersion); version <= maxFetchVersion; version++ {
 		body := fetchBody(r, version)
 		for n := range body {
-			if err := s.Reset(version, body[:n]); !errors.Is(err, ErrMalformed) {
+			if err := s.Reset(version, body[:n]); !errors.Is(err, errMalformed) {
 				t.Fatalf("version %d cut to %d of %d: %v", version, n, len(body), err)
 			}
 		}

@@ -18,7 +18,7 @@ const (
 )
 
 // ParseHeader reads a request's header off the front of frame (without its four bytes of length) and returns the body behind it. Both alias frame. Tags of the header are
-// stepped over within MaxTags and MaxTagBytes. It neither allocates nor judges: an unknown key or version is left to the caller, and its header is read as one without tags.
+// stepped over within maxTags and maxTagBytes. It neither allocates nor judges: an unknown key or version is left to the caller, and its header is read as one without tags.
 //
 // An ApiVersions request newer than any version known here always succeeds once its first eight bytes are there, as the handler must still be able to answer
 // UNSUPPORTED_VERSION in the layout of version 0 (KIP-511); its client id and body are empty when they make no sense.
@@ -26,7 +26,7 @@ func ParseHeader(frame []byte) (h Header, body []byte, err error) {
 	c := cursor{b: frame}
 	h.Key, h.Version, h.CorrelationID = c.int16(), c.int16(), c.int32()
 	if c.bad {
-		return Header{}, nil, fmt.Errorf("header of %d bytes: %w", len(frame), ErrMalformed)
+		return Header{}, nil, fmt.Errorf("header of %d bytes: %w", len(frame), errMalformed)
 	}
 	h.ClientID = c.nullableString(false)
 	if len(h.ClientID) > MaxClientID {
@@ -42,7 +42,7 @@ func ParseHeader(frame []byte) (h Header, body []byte, err error) {
 	if h.Key == keyAPIVersions && h.Version > MaxVersion(keyAPIVersions) {
 		return h, nil, nil
 	}
-	return h, nil, fmt.Errorf("header of API key %d version %d: %w", h.Key, h.Version, ErrMalformed)
+	return h, nil, fmt.Errorf("header of API key %d version %d: %w", h.Key, h.Version, errMalformed)
 }
 
 // Flexible tells whether a version of a key is flexible (KIP-482): header with tags, compact lengths, tags in the body. Unknown keys, the private ones among them, never are.

@@ -36,18 +36,18 @@ func TestParseHeader(t *testing.T) {
 		{"unknown key", append(header(999, 4, 7, name("me")), "body"...), Header{999, 4, 7, []byte("me")}, "body", nil},
 		{"private key", append(header(10_001, 0, 7, name("me")), "body"...), Header{10_001, 0, 7, []byte("me")}, "body", nil},
 		{"negative key", append(header(-1, -1, 7, name("me")), "body"...), Header{-1, -1, 7, []byte("me")}, "body", nil},
-		{"empty frame", nil, Header{}, "", ErrMalformed},
-		{"seven bytes", make([]byte, 7), Header{}, "", ErrMalformed},
-		{"no client id", header(3, 4, 7, nil)[:8], Header{3, 4, 7, nil}, "", ErrMalformed},
-		{"client id beyond the frame", header(3, 4, 7, name("me"))[:11], Header{3, 4, 7, nil}, "", ErrMalformed},
-		{"client id of length -2", append(header(3, 4, 7, nil)[:8], 0xff, 0xfe), Header{3, 4, 7, nil}, "", ErrMalformed},
-		{"client id too long", header(3, 4, 7, name(strings.Repeat("x", MaxClientID+1))), Header{3, 4, 7, nil}, "", ErrMalformed},
-		{"too many tags", header(3, 9, 7, nil, append([]byte{MaxTags + 1}, make([]byte, 2*MaxTags+2)...)...), Header{3, 9, 7, nil}, "", ErrMalformed},
-		{"four billion tags", header(3, 9, 7, nil, 0xff, 0xff, 0xff, 0xff, 0x0f), Header{3, 9, 7, nil}, "", ErrMalformed},
-		{"a tag beyond the frame", header(3, 9, 7, nil, 1, 0, 5, 'x'), Header{3, 9, 7, nil}, "", ErrMalformed},
+		{"empty frame", nil, Header{}, "", errMalformed},
+		{"seven bytes", make([]byte, 7), Header{}, "", errMalformed},
+		{"no client id", header(3, 4, 7, nil)[:8], Header{3, 4, 7, nil}, "", errMalformed},
+		{"client id beyond the frame", header(3, 4, 7, name("me"))[:11], Header{3, 4, 7, nil}, "", errMalformed},
+		{"client id of length -2", append(header(3, 4, 7, nil)[:8], 0xff, 0xfe), Header{3, 4, 7, nil}, "", errMalformed},
+		{"client id too long", header(3, 4, 7, name(strings.Repeat("x", MaxClientID+1))), Header{3, 4, 7, nil}, "", errMalformed},
+		{"too many tags", header(3, 9, 7, nil, append([]byte{maxTags + 1}, make([]byte, 2*maxTags+2)...)...), Header{3, 9, 7, nil}, "", errMalformed},
+		{"four billion tags", header(3, 9, 7, nil, 0xff, 0xff, 0xff, 0xff, 0x0f), Header{3, 9, 7, nil}, "", errMalformed},
+		{"a tag beyond the frame", header(3, 9, 7, nil, 1, 0, 5, 'x'), Header{3, 9, 7, nil}, "", errMalformed},
 		{"ApiVersions too new", append(header(18, 99, 7, name("me"), 0), "body"...), Header{18, 99, 7, []byte("me")}, "body", nil},
 		{"ApiVersions too new, senseless behind the correlation id", header(18, 99, 7, nil)[:8], Header{18, 99, 7, nil}, "", nil},
-		{"ApiVersions known, senseless", header(18, 3, 7, nil)[:8], Header{18, 3, 7, nil}, "", ErrMalformed},
+		{"ApiVersions known, senseless", header(18, 3, 7, nil)[:8], Header{18, 3, 7, nil}, "", errMalformed},
 	} {
 		h, body, err := ParseHeader(c.frame)
 		if !errors.Is(err, c.err) || h.Key != c.want.Key || h.Version != c.want.Version || h.CorrelationID != c.want.CorrelationID ||
@@ -58,7 +58,7 @@ func TestParseHeader(t *testing.T) {
 }
 
 func TestParseHeaderBoundsTagBytes(t *testing.T) {
-	for size, want := range map[int]error{MaxTagBytes: nil, MaxTagBytes + 1: ErrMalformed} {
+	for size, want := range map[int]error{maxTagBytes: nil, maxTagBytes + 1: errMalformed} {
 		tags := binary.AppendUvarint([]byte{1, 0}, uint64(size))
 		_, _, err := ParseHeader(header(3, 9, 7, nil, append(tags, make([]byte, size)...)...))
 		if !errors.Is(err, want) {

@@ -16,9 +16,9 @@ const (
 const (
 	// MaxClientID is the longest client id accepted, in bytes; Kafka's own limit is the 32 KiB of its length field.
 	MaxClientID = 1 << 10
-	// MaxTags and MaxTagBytes bound one section of tagged fields. They are Envoy's figures; no client sends more than a handful.
-	MaxTags     = 64
-	MaxTagBytes = 64 << 10
+	// maxTags and maxTagBytes bound one section of tagged fields. They are Envoy's figures; no client sends more than a handful.
+	maxTags     = 64
+	maxTagBytes = 64 << 10
 	// These bound what a decode may allocate: max(min(factor * body, body + excess), floor).
 	decodeExcess = 16 << 20
 	decodeFactor = 4

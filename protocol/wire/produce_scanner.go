@@ -40,7 +40,7 @@ type ProduceScanner struct {
 	inTopic    bool
 }
 
-// Reset starts on a body. The scanner and what it hands out alias it. ErrUnsupported or ErrMalformed leave a scanner without topics.
+// Reset starts on a body. The scanner and what it hands out alias it. ErrUnsupported or errMalformed leave a scanner without topics.
 func (s *ProduceScanner) Reset(version int16, body []byte) error {
 	*s = ProduceScanner{version: version}
 	if version < 0 || version > maxProduceVersion {
@@ -55,7 +55,7 @@ func (s *ProduceScanner) Reset(version int16, body []byte) error {
 	s.first = s.c.b
 	if !s.validate() {
 		*s = ProduceScanner{version: version}
-		return fmt.Errorf("produce version %d, body of %d bytes: %w", version, len(body), ErrMalformed)
+		return fmt.Errorf("produce version %d, body of %d bytes: %w", version, len(body), errMalformed)
 	}
 	s.Rewind()
 	return nil

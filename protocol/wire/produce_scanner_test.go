@@ -81,7 +81,7 @@ func compareProduce(t *testing.T, version int16, body []byte) error {
 		return err
 	}
 	want := kmsg.NewPtrProduceRequest()
-	if err := Decode(want, version, body); err != nil && !errors.Is(err, ErrTooLarge) {
+	if err := Decode(want, version, body); err != nil && !errors.Is(err, errTooLarge) {
 		t.Fatalf("version %d: scanned, but %v", version, err)
 	} else if err == nil {
 		equalRequests(t, scanProduce(&s, version), want)
@@ -113,7 +113,7 @@ func TestProduceScannerRefuses(t *testing.T) {
 	for version := range int16(maxProduceVersion + 1) {
 		body := encoded(r, keyProduce, version)
 		for n := range body {
-			if err := s.Reset(version, body[:n]); !errors.Is(err, ErrMalformed) {
+			if err := s.Reset(version, body[:n]); !errors.Is(err, errMalformed) {
 				t.Fatalf("version %d cut to %d of %d: %v", version, n, len(body), err)
 			}
 		}

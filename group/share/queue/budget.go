@@ -3,10 +3,10 @@ package queue
 import "sync/atomic"
 
 const (
-	// MaxEntries is the most records that one share partition keeps in memory.
-	MaxEntries = 100_000
-	// MinEntries is what every share partition may keep, even when the Budget is exhausted.
-	MinEntries = 512
+	// maxEntries is the most records that one share partition keeps in memory.
+	maxEntries = 100_000
+	// minEntries is what every share partition may keep, even when the Budget is exhausted.
+	minEntries = 512
 	// DefaultBudget suits a node. An entry takes 100 to 200 bytes.
 	DefaultBudget = 1_000_000
 	// maxLeases is the most leases of one share partition.
@@ -14,7 +14,7 @@ const (
 )
 
 // Budget divides a number of entries among the share partitions of a node. Partitions that need more
-// than MinEntries get equal shares. It is safe for concurrent use.
+// than minEntries get equal shares. It is safe for concurrent use.
 type Budget struct {
 	total   int64
 	granted atomic.Int64
@@ -30,7 +30,7 @@ type Budget struct {
 // NewBudget returns a budget of the given number of entries.
 func NewBudget(entries int) *Budget {
 	return &Budget{
-		total: int64(entries), minEntries: MinEntries, maxEntries: MaxEntries, pageBits: 16, filterBytesPerEntry: 200,
+		total: int64(entries), minEntries: minEntries, maxEntries: maxEntries, pageBits: 16, filterBytesPerEntry: 200,
 	}
 }
 

@@ -190,11 +190,11 @@ func TestRetentionOfWaitingRecordsIsCountedAndFreesTheirKey(t *testing.T) {
 }
 
 func TestBudgetIsSharedEquallyAndNeverOverdrawn(t *testing.T) {
-	b := NewBudget(MaxEntries)
+	b := NewBudget(maxEntries)
 	first, second := grant{budget: b}, grant{budget: b}
-	expectEqual(t, "alone", first.adjust(true), MaxEntries)
-	expectEqual(t, "newcomer", second.adjust(true), MinEntries)
-	expectEqual(t, "shares", [2]int{first.adjust(true), second.adjust(true)}, [2]int{MaxEntries / 2, MaxEntries / 2})
-	expectEqual(t, "idle", first.adjust(false), MinEntries)
-	expectEqual(t, "alone again", second.adjust(true), MaxEntries)
+	expectEqual(t, "alone", first.adjust(true), maxEntries)
+	expectEqual(t, "newcomer", second.adjust(true), minEntries)
+	expectEqual(t, "shares", [2]int{first.adjust(true), second.adjust(true)}, [2]int{maxEntries / 2, maxEntries / 2})
+	expectEqual(t, "idle", first.adjust(false), minEntries)
+	expectEqual(t, "alone again", second.adjust(true), maxEntries)
 }

@@ -117,7 +117,7 @@ var backlogs = []struct {
 
 func TestBacklogIsReadABoundedNumberOfTimes(t *testing.T) {
 	const shrink = 64
-	const records = 10 * MaxEntries / shrink
+	const records = 10 * maxEntries / shrink
 	for _, c := range backlogs {
 		b := newBacklog(t, records, shrink, c.change, c.entry)
 		b.consume(records, protocol.NoOffset)
@@ -139,7 +139,7 @@ func TestDelayedBacklogIsReadOnceAndHoldsUpNothing(t *testing.T) {
 	b.consume(live, protocol.NoOffset)
 	expectEqual(t, "time and entries read", [2]int{int(b.now), b.read}, [2]int{startMs, records + live})
 	expectEqual(t, "counts", b.Counts(b.now), Counts{Lag: records, Delayed: records})
-	if n := len(b.scheduler.nodes); n > MaxEntries {
+	if n := len(b.scheduler.nodes); n > maxEntries {
 		t.Errorf("%d records are in memory", n)
 	}
 }

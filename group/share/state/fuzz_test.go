@@ -19,7 +19,7 @@ func FuzzDecoders(f *testing.F) {
 	}}
 	p := newProgress()
 	p.apply(u)
-	for o := protocol.Offset(3 * PageSize); o < 4*PageSize; o += 50 {
+	for o := protocol.Offset(3 * pageSize); o < 4*pageSize; o += 50 {
 		p.finished.Add(o, o)
 	}
 	window, _ := p.encodeWindow(nil, 0)
@@ -53,7 +53,7 @@ func FuzzDecoders(f *testing.F) {
 			same(again.window, res.window, err)
 		}
 		w, err := decodeWindow(b)
-		if err != nil || slices.ContainsFunc(w.pending, func(r Range) bool { return r.Last-r.First > 4*PageSize }) {
+		if err != nil || slices.ContainsFunc(w.pending, func(r Range) bool { return r.Last-r.First > 4*pageSize }) {
 			return // a long range is valid, but slow
 		}
 		merged, copied := newProgress(), newProgress()

@@ -118,7 +118,7 @@ func TestTheCoordinatorAgreesWithANaiveModel(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
 			reset := func(n *naive) {
-				n.start, n.offsets = PageSize-protocol.Offset(rnd.IntN(1000)), map[protocol.Offset]Range{}
+				n.start, n.offsets = pageSize-protocol.Offset(rnd.IntN(1000)), map[protocol.Offset]Range{}
 				w.must(w.client.Initialize(t.Context(), []Initial{{n.key, n.epochs.State + 1, n.start}})...)
 				n.epochs = w.read(n.key, n.epochs.Leader).Epochs(n.epochs.Leader)
 			}
@@ -165,14 +165,14 @@ func TestTheCoordinatorAgreesWithANaiveModel(t *testing.T) {
 
 func TestOffsetSetAgreesWithABooleanSlice(t *testing.T) {
 	eachSeed(t, func(t *testing.T, rnd *rand.Rand) {
-		const span = 3 * PageSize
+		const span = 3 * pageSize
 		var set OffsetSet
 		has := make([]bool, span+1)
 		pick := func() protocol.Offset { return protocol.Offset(rnd.IntN(span)) }
 		for range 30 {
 			count, length := 1+rnd.IntN(3000), 3
 			if rnd.IntN(4) == 0 {
-				count, length = 1, 2*PageSize
+				count, length = 1, 2*pageSize
 			}
 			for range count {
 				first := pick()

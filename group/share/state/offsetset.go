@@ -8,8 +8,8 @@ import (
 	"ottla/protocol"
 )
 
-// PageSize is the number of offsets in one page of an OffsetSet. Pages start at its multiples.
-const PageSize = 1 << pageBits
+// pageSize is the number of offsets in one page of an OffsetSet. Pages start at its multiples.
+const pageSize = 1 << pageBits
 
 const pageBits = 16
 
@@ -51,7 +51,7 @@ func (s *OffsetSet) Add(first, last protocol.Offset) int64 {
 // Contains reports whether o is in the set.
 func (s *OffsetSet) Contains(o protocol.Offset) bool {
 	i := s.find(pageOf(o))
-	return i < len(s.pages) && s.pages[i].number == pageOf(o) && s.pages[i].contains(int(o%PageSize))
+	return i < len(s.pages) && s.pages[i].number == pageOf(o) && s.pages[i].contains(int(o%pageSize))
 }
 
 // NextAbsent returns the lowest offset at or above from that is not in the set.
@@ -66,7 +66,7 @@ func (s *OffsetSet) NextAbsent(from protocol.Offset) protocol.Offset {
 // NextPresent returns the lowest offset at or above from that is in the set, if there is one.
 func (s *OffsetSet) NextPresent(from protocol.Offset) (protocol.Offset, bool) {
 	for _, p := range s.pages[s.find(pageOf(from)):] {
-		if at := p.nextPresent(int(max(from-p.base(), 0))); at < PageSize {
+		if at := p.nextPresent(int(max(from-p.base(), 0))); at < pageSize {
 			return p.base() + protocol.Offset(at), true
 		}
 	}
@@ -130,7 +130,7 @@ func (s *OffsetSet) addPage(p *page) {
 		s.count += int64(p.count)
 		return
 	}
-	for lo := p.nextPresent(0); lo < PageSize; {
+	for lo := p.nextPresent(0); lo < pageSize; {
 		end := p.nextAbsent(lo)
 		s.count += int64(s.pages[i].add(lo, end-1))
 		lo = p.nextPresent(end)

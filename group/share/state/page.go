@@ -14,9 +14,9 @@ const maxRuns = 1024
 // run is a range of positions in a page, inclusive.
 type run struct{ first, last uint16 }
 
-type bitmap [PageSize / 64]uint64
+type bitmap [pageSize / 64]uint64
 
-// page is the part of an OffsetSet from number*PageSize on. Its methods take positions in the page.
+// page is the part of an OffsetSet from number*pageSize on. Its methods take positions in the page.
 type page struct {
 	number int64
 	count  int
@@ -28,7 +28,7 @@ func (p *page) base() protocol.Offset { return protocol.Offset(p.number << pageB
 
 // clip returns the positions of the part of a range that lies in the page.
 func (p *page) clip(first, last protocol.Offset) (lo, hi int) {
-	return int(max(first-p.base(), 0)), int(min(last-p.base(), PageSize-1))
+	return int(max(first-p.base(), 0)), int(min(last-p.base(), pageSize-1))
 }
 
 // runAt returns the index of the first run that ends at or after a position.
@@ -53,11 +53,11 @@ func (b *bitmap) set(lo, hi int) (added int) {
 // next returns the first position at or after from whose bit differs from those of skip.
 func (b *bitmap) next(from int, skip uint64) int {
 	for w := from / 64; w < len(b); w++ {
-		if found := (b[w] ^ skip) & mask(w, from, PageSize-1); found != 0 {
+		if found := (b[w] ^ skip) & mask(w, from, pageSize-1); found != 0 {
 			return w*64 + bits.TrailingZeros64(found)
 		}
 	}
-	return PageSize
+	return pageSize
 }
 
 // add adds the positions from lo to hi and returns how many were new.
@@ -69,8 +69,8 @@ func (p *page) add(lo, hi int) (added int) {
 	}
 	p.count += added
 	switch {
-	case p.count == PageSize && added > 0:
-		p.runs, p.bits = []run{{0, PageSize - 1}}, nil
+	case p.count == pageSize && added > 0:
+		p.runs, p.bits = []run{{0, pageSize - 1}}, nil
 	case len(p.runs) > maxRuns:
 		p.bits = new(bitmap)
 		for _, r := range p.runs {
@@ -100,7 +100,7 @@ func (p *page) contains(at int) bool {
 	return p.nextPresent(at) == at
 }
 
-// nextPresent returns the first member at or after from, or PageSize.
+// nextPresent returns the first member at or after from, or pageSize.
 func (p *page) nextPresent(from int) int {
 	if p.bits != nil {
 		return p.bits.next(from, 0)
@@ -108,10 +108,10 @@ func (p *page) nextPresent(from int) int {
 	if i := p.runAt(from); i < len(p.runs) {
 		return max(from, int(p.runs[i].first))
 	}
-	return PageSize
+	return pageSize
 }
 
-// nextAbsent returns the first position at or after from that is not a member, or PageSize.
+// nextAbsent returns the first position at or after from that is not a member, or pageSize.
 func (p *page) nextAbsent(from int) int {
 	if p.bits != nil {
 		return p.bits.next(from, ^uint64(0))
@@ -125,7 +125,7 @@ func (p *page) nextAbsent(from int) int {
 // countIn returns the number of members from lo to hi.
 func (p *page) countIn(lo, hi int) (n int) {
 	switch {
-	case lo == 0 && hi == PageSize-1:
+	case lo == 0 && hi == pageSize-1:
 		return p.count
 	case p.bits != nil:
 		for w := lo / 64; w <= hi/64; w++ {
@@ -145,7 +145,7 @@ func (p *page) removeBelow(at int) (removed int) {
 	p.count -= removed
 	if p.bits != nil {
 		clear(p.bits[:at/64])
-		p.bits[at/64] &= mask(at/64, at, PageSize-1)
+		p.bits[at/64] &= mask(at/64, at, pageSize-1)
 		return removed
 	}
 	p.runs = slices.Delete(p.runs, 0, p.runAt(at))

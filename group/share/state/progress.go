@@ -73,7 +73,7 @@ func (p *progress) merge(w window) {
 		before := p.finished.Len()
 		p.finished.addPage(page)
 		if p.finished.RemoveBelow(p.start); p.finished.Len() > before {
-			p.dropFinished(page.base(), page.base()+PageSize-1)
+			p.dropFinished(page.base(), page.base()+pageSize-1)
 		}
 	}
 	p.apply(Update{StartOffset: protocol.NoOffset, Ranges: w.pending})

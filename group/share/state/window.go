@@ -77,7 +77,7 @@ func decodeWindow(b []byte) (w window, err error) {
 func (p *page) encodedSize() int {
 	const header = binary.MaxVarintLen64 + 2
 	if p.bits != nil {
-		return header + PageSize/8
+		return header + pageSize/8
 	}
 	return header + 4*len(p.runs)
 }
@@ -109,7 +109,7 @@ func decodePage(r *kbin.Reader) (p *page, ok bool) {
 		p.add(first, last)
 	}
 	if runs == 0 {
-		words := r.Span(PageSize / 8)
+		words := r.Span(pageSize / 8)
 		if !r.Ok() {
 			return nil, false
 		}

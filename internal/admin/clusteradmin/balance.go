@@ -18,8 +18,8 @@ import (
 
 // Kinds of Move.
 const (
-	MoveReplica         = "replica"
-	MovePreferredLeader = "preferred leader"
+	moveReplica         = "replica"
+	movePreferredLeader = "preferred leader"
 )
 
 // Move is one step of a balancing plan.
@@ -51,7 +51,7 @@ func PlanBalance(ctx context.Context, cl *kgo.Client, includePinned bool) ([]Mov
 		} else if p.size+p.rate > 0 {
 			reason += fmt.Sprintf("; the partition holds %s and receives %s/s", admin.RoundedSize(p.size), admin.RoundedSize(p.rate))
 		}
-		moves = append(moves, Move{p.TopicPartition, MoveReplica, int32(m.From), int32(m.To), reason})
+		moves = append(moves, Move{p.TopicPartition, moveReplica, int32(m.From), int32(m.To), reason})
 	}
 	for _, m := range leaders {
 		reason := fmt.Sprintf("node %d is the preferred leader of more partitions than node %d", m.From, m.To)
@@ -59,7 +59,7 @@ func PlanBalance(ctx context.Context, cl *kgo.Client, includePinned bool) ([]Mov
 			reason = fmt.Sprintf("node %d is drained or down", m.From)
 		}
 		tp := l.partitions[m.Partition].TopicPartition
-		moves = append(moves, Move{tp, MovePreferredLeader, int32(m.From), int32(m.To), reason})
+		moves = append(moves, Move{tp, movePreferredLeader, int32(m.From), int32(m.To), reason})
 	}
 	return moves, nil
 }

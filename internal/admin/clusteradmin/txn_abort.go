@@ -20,7 +20,7 @@ const abortTimeout = 30 * time.Second
 // AbortTxn aborts the open transaction of an id. It takes the id over as another instance of its
 // producer would, which fences that producer.
 func AbortTxn(ctx context.Context, cl *kgo.Client, id string) error {
-	d, err := DescribeTxn(ctx, kadm.NewClient(cl), id)
+	d, err := describeTxn(ctx, kadm.NewClient(cl), id)
 	switch {
 	case err != nil:
 		return err

@@ -47,8 +47,8 @@ func TxnOpenFor(d *kadm.DescribedTransaction, now time.Time) (time.Duration, boo
 	return 0, false
 }
 
-// DescribeTxn asks the coordinator about one id. An unknown id is kerr.TransactionalIDNotFound.
-func DescribeTxn(ctx context.Context, adm *kadm.Client, id string) (*kadm.DescribedTransaction, error) {
+// describeTxn asks the coordinator about one id. An unknown id is kerr.TransactionalIDNotFound.
+func describeTxn(ctx context.Context, adm *kadm.Client, id string) (*kadm.DescribedTransaction, error) {
 	all, err := adm.DescribeTransactions(ctx, id)
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func DescribeTxn(ctx context.Context, adm *kadm.Client, id string) (*kadm.Descri
 // ExplainTxn combines what the coordinator and the partitions' leaders report about an id. It uses
 // only standard Kafka requests. If a leader is Unavailable, the report is returned with the error.
 func ExplainTxn(ctx context.Context, adm *kadm.Client, id string) (*TxnReport, error) {
-	d, err := DescribeTxn(ctx, adm, id)
+	d, err := describeTxn(ctx, adm, id)
 	if err != nil {
 		return nil, err
 	}

@@ -23,15 +23,15 @@ const MirrorCommandTimeout = 75 * time.Second
 // mirrorStatusTimeout bounds a status that the brokers answer from memory.
 const mirrorStatusTimeout = 10 * time.Second
 
-// ErrNoMirroring means that the broker has ignored a request about mirrors.
-var ErrNoMirroring = errors.New("the broker has no mirroring: it is not ottla, or an older version. " +
+// errNoMirroring means that the broker has ignored a request about mirrors.
+var errNoMirroring = errors.New("the broker has no mirroring: it is not ottla, or an older version. " +
 	"Send mirror commands to the cluster that receives the copy, not to the source")
 
 // AskMirror sends a request to one broker, which answers for the whole cluster. A command that is refused with
 // findings is no error: see api.Response.Refused.
 func AskMirror(ctx context.Context, cl kmsg.Requestor, r api.Request) (api.Response, error) {
 	call := admin.TaggedCall[api.Response]{Tag: protocol.MirrorCommandTag, Timeout: MirrorCommandTimeout,
-		Ignored: ErrNoMirroring}
+		Ignored: errNoMirroring}
 	if r.Op == api.Describe {
 		call.Tag = protocol.MirrorStatusTag
 		if !r.Fresh {

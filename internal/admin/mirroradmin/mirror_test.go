@@ -52,7 +52,7 @@ var (
 
 func TestABrokerWithoutMirroringIsNoSuccess(t *testing.T) {
 	kafka := mirrorBroker(func(api.Request) (*api.Mirror, error) { return nil, nil })
-	if _, err := AskMirror(t.Context(), kafka, api.Request{Op: api.Promote}); !errors.Is(err, ErrNoMirroring) {
+	if _, err := AskMirror(t.Context(), kafka, api.Request{Op: api.Promote}); !errors.Is(err, errNoMirroring) {
 		t.Errorf("got %v", err)
 	}
 }

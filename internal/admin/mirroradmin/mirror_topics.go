@@ -21,7 +21,7 @@ import (
 func MirroredAmong(ctx context.Context, cl kmsg.Requestor, topics []string) (mirrored []api.MirroredTopic) {
 	const topicsPerRequest = 1000
 	call := admin.TaggedCall[[]api.MirroredTopic]{Tag: api.MirroredTopicsTag, Timeout: admin.ReportTimeout,
-		Ignored: ErrNoMirroring}
+		Ignored: errNoMirroring}
 	for names := range slices.Chunk(topics, topicsPerRequest) {
 		found, err := call.Send(ctx, cl, names)
 		if err != nil {

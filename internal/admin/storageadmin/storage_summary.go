@@ -14,8 +14,8 @@ import (
 	"ottla/internal/storage/status"
 )
 
-// DescribeStores asks the brokers whose reports say that they have a store.
-func DescribeStores(ctx context.Context, cl *kgo.Client, nodes []admin.NodeReport) []storageAnswer {
+// describeStores asks the brokers whose reports say that they have a store.
+func describeStores(ctx context.Context, cl *kgo.Client, nodes []admin.NodeReport) []storageAnswer {
 	var ids []int32
 	for _, n := range nodes {
 		if n.Report != nil && n.Report.HasStore {
@@ -34,7 +34,7 @@ type StoreSummary struct {
 
 // SummarizeStore returns nil if no broker among nodes describes a store.
 func SummarizeStore(ctx context.Context, cl *kgo.Client, nodes []admin.NodeReport) *StoreSummary {
-	answers := DescribeStores(ctx, cl, nodes)
+	answers := describeStores(ctx, cl, nodes)
 	if !slices.ContainsFunc(answers, func(a storageAnswer) bool { return a.Broker != nil }) {
 		return nil
 	}
@@ -92,7 +92,7 @@ func withoutEvents(raised []finding.Raised) []finding.Raised {
 
 // ReadStores returns the statuses of the brokers that have a store, and a finding for each that does not answer.
 func ReadStores(ctx context.Context, cl *kgo.Client, nodes []admin.NodeReport) (_ []health.Store, silent []finding.Raised) {
-	answers := DescribeStores(ctx, cl, nodes)
+	answers := describeStores(ctx, cl, nodes)
 	for _, a := range answers {
 		if a.err != nil && !errors.Is(a.err, kerr.ClusterAuthorizationFailed) {
 			silent = append(silent,

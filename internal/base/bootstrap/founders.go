@@ -27,10 +27,10 @@ func (a Answer) isEmptyController() bool {
 
 // Why a node does not bootstrap a cluster with the nodes of its list.
 var (
-	ErrNotAllEmpty = errors.New("not every --join address answers as a different, empty controller")
+	errNotAllEmpty = errors.New("not every --join address answers as a different, empty controller")
 	ErrNotListed   = errors.New("no --join address leads to this node, so it only joins: " +
 		"a node that is to bootstrap the cluster needs its own address in the list")
-	ErrNotFirst = errors.New("another node of the list bootstraps the cluster")
+	errNotFirst = errors.New("another node of the list bootstraps the cluster")
 )
 
 // Founders returns the nodes with which the empty controller self bootstraps a cluster, itself among
@@ -52,7 +52,7 @@ func Founders(self protocol.Node, expect int, answers []Answer) ([]protocol.Node
 	for _, a := range answers {
 		switch {
 		case a.ClusterID != "":
-			return nil, ErrNotAllEmpty
+			return nil, errNotAllEmpty
 		case a.isEmptyController():
 			add(a.Node)
 		case a.Own && !a.Reached:
@@ -65,11 +65,11 @@ func Founders(self protocol.Node, expect int, answers []Answer) ([]protocol.Node
 	case !contains(founders, self.Directory) && !unreached:
 		return nil, ErrNotListed
 	case !contains(founders, self.Directory), len(founders) != expect:
-		return nil, ErrNotAllEmpty
+		return nil, errNotAllEmpty
 	}
 	for _, n := range founders {
 		if bytes.Compare(n.Directory[:], self.Directory[:]) < 0 {
-			return nil, ErrNotFirst
+			return nil, errNotFirst
 		}
 	}
 	return founders, nil

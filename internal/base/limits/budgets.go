@@ -31,7 +31,7 @@ func Derive(root fs.FS, v config.Values, directories int, logger *slog.Logger) (
 	if err != nil {
 		logger.Warn("cannot read the cgroup's memory limit: memory budgets keep their defaults", "error", err)
 	}
-	m := SplitMemory(limit, v)
+	m := splitMemory(limit, v)
 	const connectionsName = "max.connections"
 	if wanted := v.Int(connectionsName); v.IsSet(connectionsName) && wanted > int64(d.Connections) && wanted < math.MaxInt32 {
 		logger.Warn("max.connections is capped by the limit of open files: raise that limit",

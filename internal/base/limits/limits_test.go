@@ -100,7 +100,7 @@ func TestMemoryLimitLowersDefaultsAndKeepsSettings(t *testing.T) {
 		{map[string]string{requestsName: "268435456"}, lowered("268435456"),
 			Memory{256 * mib, 256 * mib, 16 * mib, 8 * mib, 8 * mib, 74_565, 111_848}},
 	} {
-		got := SplitMemory(c.want.Limit, config.Values{Static: c.static})
+		got := splitMemory(c.want.Limit, config.Values{Static: c.static})
 		if applied := got.Apply(c.static); got != c.want || !maps.Equal(applied, c.applied) {
 			t.Errorf("with %v: %+v and %v, want %+v and %v", c.static, got, applied, c.want, c.applied)
 		}

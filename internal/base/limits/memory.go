@@ -35,9 +35,9 @@ const (
 	producerCost         = 150 // bytes, roughly
 )
 
-// SplitMemory divides a limit, or gives the values without one if it is 0. The shares are each user's maximum.
+// splitMemory divides a limit, or gives the values without one if it is 0. The shares are each user's maximum.
 // Package mem bounds their sum.
-func SplitMemory(limit int64, v config.Values) Memory {
+func splitMemory(limit int64, v config.Values) Memory {
 	share := func(most, divisor int64) int64 {
 		if limit == 0 {
 			return most

@@ -12,8 +12,8 @@ import (
 	"ottla/protocol"
 )
 
-// MaxRequestBytes bounds a request. A response may have any size.
-const MaxRequestBytes = 4 << 20
+// maxRequestBytes bounds a request. A response may have any size.
+const maxRequestBytes = 4 << 20
 
 const (
 	// maxCallTime is the default of Options.CallTime.
@@ -41,7 +41,7 @@ type outgoing struct {
 // Call runs another broker's Handler. An error is that of the Handler, or wraps ErrNotSent or ErrNoReply.
 // Concurrent calls run in any order.
 func (r *Relay) Call(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
-	if len(request) > MaxRequestBytes {
+	if len(request) > maxRequestBytes {
 		return nil, protocol.Errorf(kerr.MessageTooLarge, "a call of %d bytes is too large to relay", len(request))
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.o.CallTime)

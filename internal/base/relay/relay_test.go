@@ -90,7 +90,7 @@ func TestCallsOfAnySizePassWaitingOnesWhichEndWithTheirCallers(t *testing.T) {
 			go a.Call(ctx, b.id, []byte("wait"))
 		}
 		synctest.Wait()
-		for _, size := range []int{0, 3, MaxRequestBytes} {
+		for _, size := range []int{0, 3, maxRequestBytes} {
 			request := bytes.Repeat([]byte("abc"), size/3)
 			if got, err := a.Call(ctx, b.id, request); err != nil || !bytes.Equal(got, bytes.Repeat(request, 5)) {
 				t.Fatalf("request of %d bytes: %d bytes, %v", size, len(got), err)

@@ -47,8 +47,8 @@ var (
 // WithRecordType is for a schema in mode schema that has no columns of fields yet.
 func WithRecordType(schema typed.Type) typed.Type { return withBaseColumns(schema, typeColumn) }
 
-// HasRecordType reports whether a schema stems from WithRecordType.
-func HasRecordType(schema typed.Type) bool { return basePosition(schema, typeColumn.Name) >= 0 }
+// hasRecordType reports whether a schema stems from WithRecordType.
+func hasRecordType(schema typed.Type) bool { return basePosition(schema, typeColumn.Name) >= 0 }
 
 // HasIncompleteRows reports whether a table has met a valid record that its columns could not hold.
 func HasIncompleteRows(schema typed.Type) bool {

@@ -141,10 +141,10 @@ func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
 	case c.contentAt < 0:
 		return Row{}, ErrNeedsColumns
 	case r.Headers.Len() > maxHeaders:
-		return c.Reject(r, fmt.Errorf(headersReason+"%d headers, and only the first %d fit into a row",
+		return c.reject(r, fmt.Errorf(headersReason+"%d headers, and only the first %d fit into a row",
 			r.Headers.Len(), maxHeaders)), nil
 	case c.rules.Upsert && r.Key == nil:
-		return c.Reject(r, errNoKey), nil
+		return c.reject(r, errNoKey), nil
 	case c.values != nil:
 		err = c.decode(ctx, r)
 	default:
@@ -157,7 +157,7 @@ func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
 		if errors.Is(err, ErrNeedsColumns) || errors.Is(err, errUnavailable) {
 			return Row{}, err
 		}
-		return c.Reject(r, err), nil
+		return c.reject(r, err), nil
 	}
 	c.fillBase(c.row, r)
 	row := Row{Values: c.row}
@@ -173,8 +173,8 @@ func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
 	return row, nil
 }
 
-// Reject returns the row of a record for the side table.
-func (c *Converter) Reject(r *Record, reason error) Row {
+// reject returns the row of a record for the side table.
+func (c *Converter) reject(r *Record, reason error) Row {
 	c.fillBase(c.side[:], r)
 	setNullable(&c.side[contentAt], r.Value)
 	start := len(c.text)

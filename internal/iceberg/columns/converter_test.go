@@ -52,7 +52,7 @@ func TestTimestampsOutOfRangeAreNull(t *testing.T) {
 func TestHeadersAndReasonsAreBounded(t *testing.T) {
 	f := keyValueFixture(t)
 	f.expect(&Record{Headers: f.headers(make([]batch.RecordHeader, maxHeaders+1)...)}, "has 65537 headers")
-	reason := f.Reject(&Record{}, errors.New("\xff"+strings.Repeat("é", maxReasonBytes))).Values[reasonAt].Bytes
+	reason := f.reject(&Record{}, errors.New("\xff"+strings.Repeat("é", maxReasonBytes))).Values[reasonAt].Bytes
 	if len(reason) > maxReasonBytes || !utf8.Valid(reason) {
 		t.Errorf("the reason is %q", reason)
 	}

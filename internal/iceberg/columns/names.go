@@ -19,7 +19,7 @@ type namer struct {
 }
 
 func newNamer(columns, fields []typed.Field, topLevel bool) namer {
-	withType := HasRecordType(typed.Type{Fields: columns})
+	withType := hasRecordType(typed.Type{Fields: columns})
 	return namer{topLevel, withType, foldedNames(columns), foldedNames(fields), map[string]int{}}
 }
 

@@ -222,7 +222,7 @@ func TestAnUpsertTableRejectsAMisfitThatMayHideADelete(t *testing.T) {
 func TestOnlyWholeRecordsComeBackFromTheSideTable(t *testing.T) {
 	f := newLevel8(t, false)
 	r := &Record{Partition: 1, Offset: 2, TimestampMs: 3, Key: []byte{}, Headers: f.headers(batch.RecordHeader{Key: "h"})}
-	if got, whole := RecordOf(f.Reject(r, errNoKey).Values); !whole || !reflect.DeepEqual(&got, r) {
+	if got, whole := RecordOf(f.reject(r, errNoKey).Values); !whole || !reflect.DeepEqual(&got, r) {
 		t.Errorf("got %+v, want %+v", got, r)
 	}
 	_, shortened := RecordOf(f.RejectShortened(r, 1).Values)

@@ -21,13 +21,13 @@ const (
 
 // RejectShortened is Reject for a record that was cut to stay below limit.
 func (c *Converter) RejectShortened(r *Record, limit int) Row {
-	return c.Reject(r, fmt.Errorf(shortenedReason+"%d bytes, so it was shortened: "+
+	return c.reject(r, fmt.Errorf(shortenedReason+"%d bytes, so it was shortened: "+
 		"this row has the start of its key and value, and no headers", limit))
 }
 
 // RejectBatch is Reject for the records up to last of a malformed batch, which is the value of r.
 func (c *Converter) RejectBatch(r *Record, last protocol.Offset, cause error) Row {
-	return c.Reject(r, fmt.Errorf(batchReason+"%d cannot be read, and the value is their whole batch: %w", last, cause))
+	return c.reject(r, fmt.Errorf(batchReason+"%d cannot be read, and the value is their whole batch: %w", last, cause))
 }
 
 // RecordOf returns the record of a side table's row, unless the row lacks a part of it.

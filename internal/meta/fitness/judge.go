@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// FirstHold is how long a broker must be well before it returns. The time doubles whenever the broker steps
+	// firstHold is how long a broker must be well before it returns. The time doubles whenever the broker steps
 	// aside again within relapseTime of its return, up to longestHold.
-	FirstHold   = 30 * time.Second
+	firstHold   = 30 * time.Second
 	relapseTime = 10 * time.Minute
 	longestHold = 32 * time.Minute
 	// leastReportLife is how long a report counts, unless sessions are longer.
@@ -83,7 +83,7 @@ func (j *Judge) Hear(now time.Time, id protocol.BrokerID, epoch protocol.BrokerE
 	}
 	r := j.records[id]
 	if r == nil || r.epoch != epoch {
-		r = &record{epoch: epoch, hold: FirstHold}
+		r = &record{epoch: epoch, hold: firstHold}
 		j.records[id] = r
 	}
 	r.report, r.heardAt = report, now
@@ -164,7 +164,7 @@ func (r *record) follow(now time.Time, isMarked bool) {
 	case !r.returnedAt.IsZero() && now.Sub(r.returnedAt) < relapseTime:
 		r.hold = min(2*r.hold, longestHold)
 	default:
-		r.hold = FirstHold
+		r.hold = firstHold
 	}
 	r.wasMarked, r.wellSince, r.amendedAt = isMarked, time.Time{}, now
 }

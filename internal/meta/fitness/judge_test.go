@@ -282,11 +282,11 @@ func TestEachRelapseDoublesTheHold(t *testing.T) {
 		b.expectAfter(hold, "1 recovering")
 		b.expectAfter(Window, "")
 	}
-	episode(FirstHold)
-	episode(2 * FirstHold)
-	episode(4 * FirstHold)
+	episode(firstHold)
+	episode(2 * firstHold)
+	episode(4 * firstHold)
 	b.pass(relapseTime)
-	episode(FirstHold)
+	episode(firstHold)
 }
 
 func TestABrokerNearTheLimitStaysAside(t *testing.T) {
@@ -345,9 +345,9 @@ func TestANewJudgeKeepsAMarkForAWholeHold(t *testing.T) {
 	b.hosts[1].disks[0] = 200 * ms
 	b.expectAfter(Window, "1 disk_slow")
 	b.hosts[1].disks[0] = ms
-	b.pass(FirstHold)
+	b.pass(firstHold)
 	b.judge = Judge{}
-	b.expectAfter(FirstHold-time.Second, "1 recovering")
+	b.expectAfter(firstHold-time.Second, "1 recovering")
 	b.expectAfter(2*time.Second, "")
 }
 
@@ -487,7 +487,7 @@ func TestABrokerHasNotRecoveredBecauseItsPeersAreAsSlow(t *testing.T) {
 			slowDown(b, 1, 200*ms)
 			slowDown(b, 2, 200*ms)
 			b.expectAfter(10*time.Second, "1 "+cause+" like its peers")
-			b.expectAfter(FirstHold, "")
+			b.expectAfter(firstHold, "")
 		})
 	}
 }

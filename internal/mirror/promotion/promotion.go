@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// Timeout is how long Finish holds producers. It is well below their usual request timeouts.
-	Timeout = 8 * time.Second
+	// timeout is how long Finish holds producers. It is well below their usual request timeouts.
+	timeout = 8 * time.Second
 	// MaxPartitions is how many partitions can be promoted at once. Their ends must fit into one request.
 	MaxPartitions = 25_000
 
@@ -31,7 +31,7 @@ const (
 	NoLeader        = "no leader answers here"
 	OpenTransaction = "a transaction is open; stop the transactional producers, and let it end or time out"
 	OtherProducers  = "something still writes to the source; stop it, or move it here while the topic is forwarding"
-	NewPartitions   = "the source has new partitions, which are not mirrored yet"
+	newPartitions   = "the source has new partitions, which are not mirrored yet"
 )
 
 // Ends has the source's high watermarks.
@@ -66,7 +66,7 @@ func Attempts(topics []*state.Topic) (attempts [][]*state.Topic) {
 // may still be promoting.
 func Finish(ctx context.Context, c Cluster, topics []*state.Topic) ([]api.Finding, error) {
 	a := &attempt{Cluster: c, topics: topics}
-	limited, cancel := context.WithTimeout(ctx, Timeout)
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var last Obstacles
 	backoff := retry.Backoff{First: firstPause, Max: longestPause}
@@ -218,7 +218,7 @@ func (a *attempt) compareWithSource(ctx context.Context, transitions []state.Tra
 		}
 		if _, exists := now[p]; exists {
 			a.hopeless = true
-			o.Add(p, NewPartitions)
+			o.Add(p, newPartitions)
 		}
 	}
 }
@@ -234,7 +234,7 @@ func (a *attempt) revert(ctx context.Context) error {
 	if len(back) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return a.Submit(ctx, state.Change{Transitions: back})
 }

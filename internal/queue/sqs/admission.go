@@ -13,7 +13,7 @@ type Gateway struct{ httpserver.Admission[Server] }
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = httpserver.WithTLSState(r)
 	if server, refusal := g.Admit(r); refusal != nil {
-		Refuse(w, r, refusal)
+		refuse(w, r, refusal)
 	} else {
 		server.ServeHTTP(w, r)
 	}

@@ -13,8 +13,8 @@ import (
 	"ottla/internal/queue/sqs/api"
 )
 
-// Refuse answers a request with an error, in the protocol that its client speaks.
-func Refuse(w http.ResponseWriter, r *http.Request, e *api.Error) {
+// refuse answers a request with an error, in the protocol that its client speaks.
+func refuse(w http.ResponseWriter, r *http.Request, e *api.Error) {
 	// Most clients read no response until they have sent the whole body, and would see only a broken connection.
 	_, _ = io.CopyN(io.Discard, r.Body, maxRequestBytes)
 	fault := "Receiver"

@@ -118,13 +118,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// The timeout has cancelled the context of all requests on this connection.
 		w.Header().Set("Connection", "close")
 		s.o.Metrics.count(name, errSlowUpload.Status)
-		Refuse(w, r, errSlowUpload)
+		refuse(w, r, errSlowUpload)
 	case r.Context().Err() != nil: // the client has gone, or has closed only its side and must not read a success
 		panic(http.ErrAbortHandler)
 	default:
 		failure := s.explain(name, err)
 		s.o.Metrics.count(name, failure.Status)
-		Refuse(w, r, failure)
+		refuse(w, r, failure)
 	}
 }
 

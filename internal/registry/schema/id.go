@@ -49,8 +49,8 @@ func (id ID) String() string {
 	return strconv.Itoa(int(id.Number))
 }
 
-// ErrNoID is the error of CutID.
-var ErrNoID = errors.New("it does not begin with a schema id (a 0 byte and 4 bytes, or a 1 byte and a GUID)")
+// errNoID is the error of CutID.
+var errNoID = errors.New("it does not begin with a schema id (a 0 byte and 4 bytes, or a 1 byte and a GUID)")
 
 // CutID reads the ID at the start of a key, a value or one of the two headers. For Protobuf, the message
 // indexes follow in the same place.
@@ -61,7 +61,7 @@ func CutID(b []byte) (id ID, rest []byte, err error) {
 	case len(b) >= 17 && b[0] == 1 && GUID(b[1:]) != GUID{}:
 		return ID{GUID: GUID(b[1:])}, b[17:], nil
 	}
-	return ID{}, nil, ErrNoID
+	return ID{}, nil, errNoID
 }
 
 // AppendID appends the ID of a schema's number.

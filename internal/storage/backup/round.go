@@ -26,7 +26,7 @@ import (
 const (
 	// prepareTime leaves a new leader the time to load its logs.
 	prepareTime = 30 * time.Second
-	// assignmentsPerCall keeps a call below relay.MaxRequestBytes.
+	// assignmentsPerCall keeps a call below the relay's limit on a request.
 	assignmentsPerCall = 4096
 )
 

@@ -29,7 +29,7 @@ func (c Config) ReaderProperties() map[string]string {
 	endpoint := strings.TrimRight(c.Endpoint, "/")
 	switch scheme, _, _ := strings.Cut(strings.ToLower(c.URL), ":"); scheme {
 	case "s3":
-		region, pathStyle := c.S3Access()
+		region, pathStyle := c.s3Access()
 		properties["s3.region"], properties["client.region"] = region, region
 		if endpoint != "" {
 			properties["s3.endpoint"] = endpoint

@@ -117,9 +117,9 @@ func (c Config) EndpointWarning() string {
 		"correct or remove one of them", a.endpoint.Host)
 }
 
-// S3Access returns the region for which requests are signed, and whether their path names the bucket. The region is
+// s3Access returns the region for which requests are signed, and whether their path names the bucket. The region is
 // empty unless c describes an S3 store.
-func (c Config) S3Access() (region string, pathStyle bool) {
+func (c Config) s3Access() (region string, pathStyle bool) {
 	u, err := parseURL(c.URL)
 	if err != nil || u.Scheme != "s3" {
 		return "", false

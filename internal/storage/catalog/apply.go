@@ -10,7 +10,7 @@ import (
 	"ottla/protocol"
 )
 
-// Apply returns the entry after a request. If the request fails, with ErrFenced or ErrConflict, it
+// Apply returns the entry after a request. If the request fails, with ErrFenced or errConflict, it
 // returns e. The zero Entry stands for a partition without an entry.
 //
 // Add takes amortised constant time, because it uses the spare capacity of Ranges. Goroutines that
@@ -106,7 +106,7 @@ func (e Entry) emptied() Entry {
 func (e *Entry) fence() { e.Claim, e.Floor, e.Written = e.Claim+1, 0, false }
 
 func conflict(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", ErrConflict, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s", errConflict, fmt.Sprintf(format, args...))
 }
 
 // checkSize refuses a request whose records might not fit a batch.

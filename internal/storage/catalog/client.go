@@ -38,7 +38,7 @@ type ClientOptions struct {
 }
 
 // Client implements Service. It creates Topic for the first claim, and retries while a shard moves or
-// loads. A change that it had to send twice may fail with ErrConflict although it took effect. It is
+// loads. A change that it had to send twice may fail with errConflict although it took effect. It is
 // safe for concurrent use, and has no goroutine.
 type Client struct {
 	o ClientOptions

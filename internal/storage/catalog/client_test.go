@@ -242,7 +242,7 @@ func TestALostResponseAddsNothingTwice(t *testing.T) {
 		b := newBrokers(t, 1)
 		b.do(Request{Op: Claim})
 		b.afterRemote = func() error { return errors.New("connection reset") }
-		if _, err := b.try(Request{Op: Add, Claim: 1, Ranges: objects(1, 0, 0, 1)}); !errors.Is(err, ErrConflict) {
+		if _, err := b.try(Request{Op: Add, Claim: 1, Ranges: objects(1, 0, 0, 1)}); !errors.Is(err, errConflict) {
 			t.Error(err)
 		}
 		if e := b.do(Request{Op: Claim}); len(e.Ranges) != 1 {

@@ -130,6 +130,6 @@ type Service interface {
 var (
 	// ErrFenced says that the request's claim, or its leader epoch, has been superseded.
 	ErrFenced = errors.New("a newer claim has fenced this one")
-	// ErrConflict says that the entry is not what the request expects.
-	ErrConflict = errors.New("the request does not fit the catalog")
+	// errConflict says that the entry is not what the request expects.
+	errConflict = errors.New("the request does not fit the catalog")
 )

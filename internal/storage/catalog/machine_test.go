@@ -26,12 +26,12 @@ func TestUploadsContinueExactlyAtTheTieredEndAfterAnElection(t *testing.T) {
 		"the old leader's upload": {Request{Op: Add, Claim: 1, Ranges: objects(1, 2, 20, 1)}, ErrFenced},
 		"the old leader's trim":   {Request{Op: Trim, Claim: 1, Offset: 20}, ErrFenced},
 		"the old leader's claim":  {Request{Op: Claim, LeaderEpoch: 1}, ErrFenced},
-		"the old leader's object": {Request{Op: Add, Claim: 2, Ranges: objects(1, 2, 20, 1)}, ErrConflict},
-		"an overlap":              {Request{Op: Add, Claim: 2, Ranges: objects(2, 0, 15, 1)}, ErrConflict},
-		"a gap":                   {Request{Op: Add, Claim: 2, Ranges: objects(2, 0, 25, 1)}, ErrConflict},
-		"no object":               {Request{Op: Add, Claim: 2}, ErrConflict},
-		"too many objects":        {Request{Op: Add, Claim: 2, Ranges: objects(2, 0, 20, MaxObjects+1)}, ErrConflict},
-		"an unknown operation":    {Request{Op: 99, Claim: 2}, ErrConflict},
+		"the old leader's object": {Request{Op: Add, Claim: 2, Ranges: objects(1, 2, 20, 1)}, errConflict},
+		"an overlap":              {Request{Op: Add, Claim: 2, Ranges: objects(2, 0, 15, 1)}, errConflict},
+		"a gap":                   {Request{Op: Add, Claim: 2, Ranges: objects(2, 0, 25, 1)}, errConflict},
+		"no object":               {Request{Op: Add, Claim: 2}, errConflict},
+		"too many objects":        {Request{Op: Add, Claim: 2, Ranges: objects(2, 0, 20, MaxObjects+1)}, errConflict},
+		"an unknown operation":    {Request{Op: 99, Claim: 2}, errConflict},
 	} {
 		if _, err := s.try(c.Request); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)

@@ -249,7 +249,7 @@ func (l *relisting) commit(ctx context.Context, c choice) error {
 	}
 	for step := range slices.Chunk(c.redundant, stepSize) {
 		// Before its level the catalog refuses, and the sweep keeps and reports the objects.
-		if _, err := l.do(ctx, Request{Op: Discard, Ranges: step}); err != nil && !errors.Is(err, ErrConflict) {
+		if _, err := l.do(ctx, Request{Op: Discard, Ranges: step}); err != nil && !errors.Is(err, errConflict) {
 			return fmt.Errorf("drop the objects that others have replaced: %w", err)
 		}
 	}

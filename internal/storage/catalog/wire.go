@@ -64,7 +64,7 @@ func (p *page) last() bool {
 }
 
 // errorKinds gives each error that callers tell apart its number on the wire, from 1.
-var errorKinds = []error{ErrFenced, ErrConflict, ErrCorrupt, kerr.CoordinatorNotAvailable, kerr.UnknownServerError}
+var errorKinds = []error{ErrFenced, errConflict, ErrCorrupt, kerr.CoordinatorNotAvailable, kerr.UnknownServerError}
 
 // remoteError is an error of another broker.
 type remoteError struct {

@@ -17,19 +17,19 @@ const (
 	handoverPause = time.Second
 	// handoverSettle lets the writes that were admitted last be committed and journaled.
 	handoverSettle = 3 * handoverPause
-	// HandoverTime is the longest time from a claim until the old brokers have journaled all that they acknowledge. A
+	// handoverTime is the longest time from a claim until the old brokers have journaled all that they acknowledge. A
 	// broker learns of the claim from its first heartbeat after prefix.DefaultMaxAge.
-	HandoverTime = max(prefix.FenceTime, prefix.DefaultMaxAge+maxHeartbeat+handoverPause) + handoverSettle
+	handoverTime = max(prefix.FenceTime, prefix.DefaultMaxAge+maxHeartbeat+handoverPause) + handoverSettle
 	// maxHandoverDelay is how long after its last heartbeat a broker may begin a handover. By then no restore waits.
 	maxHandoverDelay = time.Minute
 )
 
 // handOver goes on with the session's rounds, although another cluster has claimed the store. It ends one round
-// after all brokers have stopped, and so before the restore reads the journal, or else after HandoverTime. It
+// after all brokers have stopped, and so before the restore reads the journal, or else after handoverTime. It
 // deletes nothing, and whatever the new generation journals takes precedence. The heartbeat after each round says
 // that the broker has stopped: it admits no more writes, but still journals those that other brokers admit.
 func (j *Journal) handOver(ctx context.Context) {
-	deadline, last := time.Now().Add(HandoverTime), false
+	deadline, last := time.Now().Add(handoverTime), false
 	for time.Now().Before(deadline) {
 		allStopped, err := j.handoverRound(ctx)
 		if err != nil && ctx.Err() == nil {
@@ -80,7 +80,7 @@ func (w *writer) generation(ctx context.Context) (prefix.Generation, error) {
 func AwaitHandover(ctx context.Context, b bucket.Bucket, g prefix.Generation, waiting func(time.Duration)) (
 	unconfirmed []protocol.ID, err error,
 ) {
-	deadline := time.Now().Add(HandoverTime - handoverSettle)
+	deadline := time.Now().Add(handoverTime - handoverSettle)
 	for first := true; ; first = false {
 		sessions, err := heartbeats(ctx, b, g)
 		if err != nil {
@@ -97,7 +97,7 @@ func AwaitHandover(ctx context.Context, b bucket.Bucket, g prefix.Generation, wa
 			return nil, nil
 		}
 		if first {
-			waiting(HandoverTime)
+			waiting(handoverTime)
 		}
 		if stopped || !time.Now().Before(deadline) {
 			retry.Sleep(ctx, handoverSettle)

@@ -48,8 +48,8 @@ type Metadata struct {
 	salt, sealed, authenticated []byte
 }
 
-// ErrWrongSecret says that the metadata's secrets were encrypted under another cluster secret.
-var ErrWrongSecret = errors.New("the secret is not the one that the cluster had")
+// errWrongSecret says that the metadata's secrets were encrypted under another cluster secret.
+var errWrongSecret = errors.New("the secret is not the one that the cluster had")
 
 // Sealed reports whether the store has the secret records. It has none of a cluster without a secret.
 func (m *Metadata) Sealed() bool { return len(m.sealed) > 0 }
@@ -62,7 +62,7 @@ func (m *Metadata) Unseal(secret string) (*image.Image, error) {
 	}
 	plain, err := aead.Open(nil, nil, m.sealed, m.authenticated)
 	if err != nil {
-		return nil, ErrWrongSecret
+		return nil, errWrongSecret
 	}
 	return applyRecords(m.Image, m.Image.Offset(), &frame.Decoder{Key: "the secret part of the metadata", B: plain})
 }

@@ -51,11 +51,11 @@ type Log interface {
 	Unused() (committed protocol.Offset, unused bool)
 	// Read returns whole, checked batches from the one that holds from on, in buf if they fit.
 	Read(from protocol.Offset, buf []byte) ([]byte, error)
-	PointerLog
+	pointerLog
 }
 
-// PointerLog is the part of a Log that is used only if the topic is or was diskless.
-type PointerLog interface {
+// pointerLog is the part of a Log that is used only if the topic is or was diskless.
+type pointerLog interface {
 	// History returns a lower bound of the tiered end, and the leader epochs.
 	History() (tiered protocol.Offset, epochs []checkpoint.Epoch, err error)
 	// PointerEnd returns an offset from which on the log has no pointer.

@@ -244,7 +244,7 @@ func TestSecretsAreEncryptedOrLeftOut(t *testing.T) {
 			}
 			continue
 		}
-		if _, err := m.Unseal(secret + "?"); !errors.Is(err, ErrWrongSecret) {
+		if _, err := m.Unseal(secret + "?"); !errors.Is(err, errWrongSecret) {
 			t.Fatal(err)
 		}
 		if img, err := m.Unseal(secret); err != nil || img.Hash() != c.img.Hash() {

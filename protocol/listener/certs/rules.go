@@ -22,9 +22,9 @@ type rule struct {
 	changeCase func(string) string
 }
 
-// ParseRules parses the value of ssl.principal.mapping.rules. Patterns are in the syntax that Java and
+// parseRules parses the value of ssl.principal.mapping.rules. Patterns are in the syntax that Java and
 // Go share; lookarounds, backreferences, possessive quantifiers and nested classes are errors.
-func ParseRules(text string) (Rules, error) {
+func parseRules(text string) (Rules, error) {
 	const space = " \t\r\n\f\v"
 	var rules Rules
 	for {

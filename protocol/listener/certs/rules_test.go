@@ -25,7 +25,7 @@ func TestNamesAreSpelledAsInJava(t *testing.T) {
 
 func TestRulesMapAsInKafka(t *testing.T) {
 	for _, row := range table("rules.tsv") {
-		rules, err := ParseRules(row[0])
+		rules, err := parseRules(row[0])
 		got, ok := rules.Apply(row[1])
 		if err != nil {
 			got = "(invalid)"
@@ -43,7 +43,7 @@ func TestRulesThatWouldMeanSomethingElseThanInJavaAreRefused(t *testing.T) {
 		`RULE:[a-z&&[^b]]+/x/`, `RULE:[a[0-9]]/x/`, `RULE:(?!admin).*/x/`, `RULE:(a)\1/x/`, `RULE:a*+/x/`,
 		`RULE:a)|(b/x/`, `RULE:(a)/$/`, `RULE:a/$1/`, `RULE:(a)/${absent}/`,
 	} {
-		if _, err := ParseRules(text); err == nil {
+		if _, err := parseRules(text); err == nil {
 			t.Errorf("%s was accepted", text)
 		}
 	}
@@ -54,7 +54,7 @@ func FuzzParseRules(f *testing.F) {
 		f.Add(row[0], row[1])
 	}
 	f.Fuzz(func(t *testing.T, text, name string) {
-		rules, err := ParseRules(text)
+		rules, err := parseRules(text)
 		if err != nil {
 			return
 		}
@@ -63,7 +63,7 @@ func FuzzParseRules(f *testing.F) {
 		if !matched {
 			want = name
 		}
-		extended, err := ParseRules(text + ",DEFAULT")
+		extended, err := parseRules(text + ",DEFAULT")
 		if got, ok := extended.Apply(name); err != nil || !ok || got != want {
 			t.Errorf("%q with DEFAULT maps %q to %q (%v, %v), want %q", text, name, got, ok, err, want)
 		}

@@ -86,7 +86,7 @@ func readPolicy(l lookup) (policy, error) {
 		rules = defaultRule
 	}
 	var err error
-	if p.rules, err = ParseRules(rules); err != nil {
+	if p.rules, err = parseRules(rules); err != nil {
 		return p, fmt.Errorf("%s: %w", rulesKey, err)
 	}
 	if err := p.readVersions(l.list("ssl.enabled.protocols")); err != nil {
