@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
@@ -214,7 +213,7 @@ func (f *consumeFlags) poll(
 		}
 		var failed error
 		fetches.EachError(func(topic string, partition int32, err error) {
-			failed = admin.ToRead.Cannot(fmt.Sprintf("consume partition %s-%d", topic, partition), err, "")
+			failed = admin.ToRead.CannotInPartition("consume partition", topic, partition, err, "")
 		})
 		if failed != nil {
 			return failed

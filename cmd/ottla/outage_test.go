@@ -303,7 +303,7 @@ func (l *lostQuorum) page(t *testing.T, route string) (text, markup string) {
 }
 
 var misleading = regexp.MustCompile(`dial tcp|unable to dial|connection refused|i/o timeout|context (deadline|canceled)|` +
-	`client closed|shard errors|unknown broker|>Healthy<|>In service<|cluster is healthy|all is well`)
+	`interrupted|client closed|shard errors|unknown broker|>Healthy<|>In service<|cluster is healthy|all is well`)
 
 // judge returns what is wrong with an answer during the outage, or nil.
 func (l *lostQuorum) judge(text, raw, pattern string) error {

@@ -39,3 +39,12 @@ func TestOnlyABrokersOwnReasonReplacesTheUsualPermission(t *testing.T) {
 		}
 	}
 }
+
+func TestDenialInPartitionNamesItsTopic(t *testing.T) {
+	err := ToDelete.CannotInPartition("delete records of partition", "orders", 2, kerr.TopicAuthorizationFailed, "")
+	for _, want := range []string{"cannot delete records of partition orders-2: ", "delete topic/orders"} {
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("no %q in: %v", want, err)
+		}
+	}
+}

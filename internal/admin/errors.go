@@ -55,6 +55,11 @@ func (n Need) Cannot(operation string, err error, message string) error {
 	return n.cannot(operation, err, message)
 }
 
+// CannotInPartition is Cannot for an operation that ends in the word "partition". A denial names the topic.
+func (n Need) CannotInPartition(operation, topic string, partition int32, err error, message string) error {
+	return n.Topic(topic).cannot(operation+" "+PartitionName(topic, partition), err, message)
+}
+
 func (n Need) cannot(operation string, err error, message string) error {
 	if err == nil {
 		return nil

@@ -58,7 +58,8 @@ func (l *layout) askBrokers(ctx context.Context, cl *kgo.Client) (found []findin
 			found = append(found, finding.Unreachable.At(b.id, "node %d does not report its findings: %v", b.id, err))
 		}
 		if err != nil && b.report.Report != nil { // these need no further answer
-			found = append(found, health.FailingDisks(b.report.Report)...)
+			found = slices.Concat(found, health.FailingDisks(b.report.Report),
+				health.FailedCoordinators(b.id, b.report.Report.LoadFailures))
 		}
 	}
 	if slices.ContainsFunc(answers, func(a finding.Answer) bool { return a.ForAll }) {

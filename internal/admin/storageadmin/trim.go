@@ -173,7 +173,7 @@ func trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTri
 			failure = admin.ToAlter.Cannot("confirm the trim of partition "+admin.PartitionName(topic, p.Partition), err,
 				unconfirmedTrim)
 		default:
-			failure = admin.ToDelete.Cannot("delete records of partition "+admin.PartitionName(topic, p.Partition), err,
+			failure = admin.ToDelete.CannotInPartition("delete records of partition", topic, p.Partition, err,
 				refusals[p.Partition])
 		}
 	}
