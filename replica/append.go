@@ -22,18 +22,23 @@ func (p *Partition) Append(records []byte, acks int16, o log.AppendOptions, info
 	if err != nil {
 		return err
 	}
+	// A topic that feeds an Iceberg table is closed before its deletion, so that the table can catch up. Only open
+	// transactions may still append, and not even those once the table has every record (Drained).
 	if closing := p.beginAppend(); closing == nil {
 		defer p.endAppend()
 	} else if closing.Drained || !p.continuesTransaction(records) {
 		return p.closed()
 	}
+	// An earlier batch of this producer was refused, and its retry must not find a later batch ahead of it.
 	if o.FollowsRefused && !p.flags.has(belowMinISR) && p.mayOvertakeRefused(records) {
 		return errMayOvertake
 	}
+	// Another topic may have had this name, or a restored one is about to take it. The producer may have counted
+	// its sequences in that other topic.
 	if u := p.undo.Load(); u != nil {
 		return p.appendRestored(u, epoch, records, acks, o, info)
 	}
-	return p.appendIn(epoch, records, acks, o, info)
+	return p.appendIn(epoch, records, acks, o, info) // the normal case
 }
 
 // mayOvertakeRefused is mayOvertake for a producer whose sequences the log does not check yet.

@@ -23,7 +23,9 @@ type topicSettings struct {
 	undo               *undo
 	minInSync          int32             // see image.Image.ConfiguredMinISR
 	sending, receiving throttledReplicas // replicas that are copied slowly
-	stranger           bool              // who is registered as this broker is an earlier process: what the image has it lead is not this one's
+	// registrationIsStale says that the metadata still registers an earlier process as this broker. The leaderships
+	// that it shows are that process's.
+	registrationIsStale bool
 }
 
 func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings {
@@ -57,7 +59,7 @@ func (m *Manager) configuredSettings(img *image.Image, topic string) topicSettin
 	v.DynamicDefault, v.DynamicBroker = img.Config(config.Broker, ""), img.Config(config.Broker, m.name)
 	v.Override = override
 	b := img.Broker(m.o.Broker)
-	s := topicSettings{log: log.ConfigFrom(v), stranger: b != nil && b.Incarnation != m.o.Incarnation}
+	s := topicSettings{log: log.ConfigFrom(v), registrationIsStale: b != nil && b.Incarnation != m.o.Incarnation}
 	if img.MetadataLevel() < record.LevelOfSafeDefaults {
 		s.log.TrustTimestamps(v)
 	}

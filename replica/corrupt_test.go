@@ -20,14 +20,14 @@ const (
 	payloadByte     = batch.HeaderSize + 4
 )
 
-// Coordinators and dead letters read through a Leadership.
+// Coordinators and dead letters read through a LeaderLog.
 func TestLeadershipReadOfACorruptBatchGivesUpTheReplica(t *testing.T) {
 	for _, at := range []int64{baseOffsetByte, payloadByte} {
 		synctest.Test(t, func(t *testing.T) {
 			f := onThree(t)
 			b := f.brokers[1]
 			b.flip(t, b.segments(t)[0], at)
-			l, err := b.Leadership(topicID("t"), 0, f.part(1).Offsets().Epoch)
+			l, err := b.LeaderLog(topicID("t"), 0, f.part(1).Offsets().Epoch)
 			if err != nil {
 				t.Fatal(err)
 			}

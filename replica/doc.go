@@ -13,9 +13,15 @@
 //
 // A topic with ottla.durability=memory skips the flushes.
 //
-// A follower leaves the ISR in one of two ways. The leader proposes it if the follower lags (isrState.propose). The
-// controller does it by itself if the follower's broker is fenced, shuts down, restarts or loses a disk, which is the
-// usual and faster way (controller/decide/leadership.go). Either takes effect when the leader applies the metadata.
+// A follower leaves the ISR in these ways. Each takes effect when the leader applies the metadata.
+//
+//   - The leader proposes it if the follower lags, or fetches below the high watermark (isrState.propose).
+//   - The controller removes it if its broker is fenced, shuts down, restarts or loses a disk. That is the usual way,
+//     and faster (controller/decide/leadership.go).
+//   - The controller removes it if its broker is alive but unfit, such as much slower than its peers, and the ISR can
+//     spare it (controller/decide/move_leaders.go).
+//   - Its broker finds the replica corrupt, and has the controller discard it (controller/decide/corrupt_replica.go).
+//   - A reassignment takes the replica away.
 //
 // Manager.Run owns the package's goroutines, and no partition has one. Manager.Apply runs on the controller's
 // goroutine, and a Partition's methods on those of the clients' connections. Partition.mu is never held across I/O.

@@ -33,7 +33,8 @@ type follower struct {
 	hasCommitted bool // the log reaches the last high watermark that the leader has sent
 	last         copyProgress
 	awaitsCheck  bool // see refuseUnchecked
-	// unexpectedPointers is why the last records were refused, if they held pointers before the metadata allowed that.
+	// unexpectedPointers is why the last records were refused, if they held pointer batches before the metadata
+	// allowed that. A pointer batch stands for records that are in the object store (log/batch/pointer.go).
 	unexpectedPointers error
 	// continues says that the last response of this session has appended records of the leader's epoch, so that the
 	// log is a prefix of the leader's.

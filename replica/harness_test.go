@@ -151,7 +151,7 @@ func (p *Partition) waitOffset(at protocol.Offset) *wait {
 	w := &wait{}
 	deadlines.Start(&w.Waiter, &w.waker, time.Time{})
 	w.Offset(p.Waiters(), at)
-	w.Ready(0)
+	w.Arm(0)
 	return w
 }
 
@@ -159,7 +159,7 @@ func (p *Partition) waitBytes(need int64) *wait {
 	w := &wait{}
 	deadlines.Start(&w.Waiter, &w.waker, time.Time{})
 	w.Bytes(p.Waiters(), p.Waiters().Visible())
-	w.Ready(need)
+	w.Arm(need)
 	return w
 }
 

@@ -10,6 +10,8 @@ import (
 	"ottla/replica/sabotage"
 )
 
+// sabotage.On guards the bugs that the simulator must find. It is false except in test builds (-tags sabotage).
+
 // isrState is what a partition's leader knows of its replicas, and the high watermark that follows from it. It has no
 // I/O and no clock. A replica's *end* is the offset below which its records are as safe as the topic requires.
 //

@@ -32,7 +32,7 @@ func (m *Manager) Mirrored(id protocol.TopicID, partition int32) (*MirroredLeade
 	return &MirroredLeader{Copier{p, epoch}}, nil
 }
 
-// Read returns intact batches from the one that holds from on, as Leadership.Read does.
+// Read returns intact batches from the one that holds from on, as LeaderLog.Read does.
 func (m *MirroredLeader) Read(from protocol.Offset, buf []byte) ([]byte, error) {
 	return m.read(log.ReadOptions{From: from}, buf)
 }
@@ -43,7 +43,7 @@ func (m *MirroredLeader) storedBatch(offset protocol.Offset) ([]byte, error) {
 }
 
 func (m *MirroredLeader) read(o log.ReadOptions, buf []byte) ([]byte, error) {
-	batches, err := (&Leadership{partition: m.partition, epoch: m.epoch}).read(o, buf)
+	batches, err := (&LeaderLog{partition: m.partition, epoch: m.epoch}).read(o, buf)
 	if _, err := m.currentEpoch(); err != nil {
 		return nil, err // the next leadership may have truncated the log
 	}
@@ -149,7 +149,7 @@ func (m *MirroredLeader) AwaitCopied(ctx context.Context, end protocol.Offset) e
 		if err = cmp.Or(err, p.checkCopiedUpTo(end)); err != nil || reached {
 			return err
 		}
-		waiter.Ready(0)
+		waiter.Arm(0)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()

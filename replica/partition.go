@@ -80,7 +80,7 @@ type roleChange struct {
 
 // update applies a partition's metadata: its leader, its ISR and its topic's configs.
 func (p *Partition) update(state *image.Partition, t topicSettings) {
-	if t.stranger {
+	if t.registrationIsStale {
 		p.staleEpoch = max(p.staleEpoch, state.LeaderEpoch)
 	}
 	epoch := protocol.NoLeaderEpoch

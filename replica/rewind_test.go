@@ -18,7 +18,7 @@ func acknowledges(p *Partition, end protocol.Offset) bool {
 	var w purgatory.Waiter
 	purgatory.New().Start(&w, ignoredWake{}, time.Time{})
 	w.Offset(p.Waiters(), end)
-	w.Ready(0)
+	w.Arm(0)
 	return w.Finish() == purgatory.Reached
 }
 

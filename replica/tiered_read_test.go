@@ -18,7 +18,7 @@ func TestReadsBelowTheLocalStartGoToTieredStorage(t *testing.T) {
 				t.Errorf("from %d: offset %d, %v", from, at, err)
 			}
 		}
-		l, err := f.brokers[1].Leadership(topicID("t"), 0, 1)
+		l, err := f.brokers[1].LeaderLog(topicID("t"), 0, 1)
 		f.must(err)
 		if got, err := l.Read(1, make([]byte, 1<<10)); err != nil || header(got).BaseOffset != 1 {
 			t.Errorf("a leadership reads %d bytes, %v", len(got), err)

@@ -44,7 +44,7 @@ func (p *Partition) noteElection(img *image.Image, was, is *image.Partition, set
 	switch {
 	case was == nil:
 		// The first image says nothing about when its partitions were created, or restored.
-		created := m.image.Load() != nil && is.HasFirstLeader() && !settings.stranger
+		created := m.image.Load() != nil && is.HasFirstLeader() && !settings.registrationIsStale
 		p.flags.set(completeLog, created)
 	case mayLackRecords(img, was, is, m.o.Broker):
 		p.stopFollowing() // a response that is being applied must not count any more

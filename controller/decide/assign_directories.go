@@ -12,7 +12,8 @@ import (
 
 // assignDirectories decides key 73: a broker says in which of its log directories its replicas are (KIP-858). Each partition succeeds or fails on its own.
 //
-// One in a directory that is not online is lost: others lead, as if the directory had failed with it. In image.Lost it is given up (damage.go).
+// One in a directory that is not online is lost: others lead, as if the directory had failed with it.
+// In image.Lost it is discarded (corrupt_replica.go).
 func (d *decision) assignDirectories(req *kmsg.AssignReplicasToDirsRequest) (Outcome, error) {
 	resp := req.ResponseKind().(*kmsg.AssignReplicasToDirsResponse)
 	if err := d.checkBrokerEpoch(req.BrokerID, req.BrokerEpoch); err != nil {
@@ -49,7 +50,7 @@ func (d *decision) assignDirectory(b *image.Broker, dir protocol.DirectoryID, to
 	case !slices.Contains(p.Replicas, b.ID):
 		return kerr.NotLeaderForPartition // in Kafka's words: NOT_LEADER_OR_FOLLOWER
 	case dir == image.Lost || dir.IsZero():
-		return d.mend(b, dir, t, n)
+		return d.discardOrRecreate(b, dir, t, n)
 	case reserved(dir), assigned[p]:
 		return kerr.InvalidRequest
 	}

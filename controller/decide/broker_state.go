@@ -13,7 +13,7 @@ const (
 	causeDrained  brokerState = 1 << iota // or decommissioned, by an operator
 	causeDiskFull                         // known only where decision.hasSpace is set
 	causeCutOff                           // from the object store, which other brokers can use
-	causeSick                             // it has stepped aside
+	causeUnfit                            // see move_leaders.go
 )
 
 // brokerState returns the causes that apply to a broker's replica of p, a partition of t. With a nil t and p, it
@@ -30,7 +30,7 @@ func (d *decision) brokerState(id protocol.BrokerID, t *image.Topic, p *image.Pa
 		s |= causeCutOff
 	}
 	if d.view.Unfit(id) != nil && (anyPartition || d.view.UnfitFor(p, id) != nil) {
-		s |= causeSick
+		s |= causeUnfit
 	}
 	return s
 }
@@ -40,11 +40,12 @@ func (s brokerState) has(causes brokerState) bool { return s&causes != 0 }
 // shouldLead reports whether the broker keeps its leaderships, and is the first choice to take over others.
 func (s brokerState) shouldLead() bool { return s == 0 }
 
-// canTakeOver reports whether the broker could serve a leadership that another one gives up. A drained or sick one can.
+// canTakeOver reports whether the broker could serve a leadership that another one gives up. A drained or unfit one
+// can.
 func (s brokerState) canTakeOver() bool { return !s.has(causeDiskFull | causeCutOff) }
 
 // electedLast reports whether an election prefers other replicas. Elections go by the metadata, which has no full disks.
-func (s brokerState) electedLast() bool { return s.has(causeDrained | causeCutOff | causeSick) }
+func (s brokerState) electedLast() bool { return s.has(causeDrained | causeCutOff | causeUnfit) }
 
 // avoidedForReplicas reports whether new replicas should go to other brokers.
-func (s brokerState) avoidedForReplicas() bool { return s.has(causeDrained | causeSick) }
+func (s brokerState) avoidedForReplicas() bool { return s.has(causeDrained | causeUnfit) }

@@ -16,8 +16,8 @@ import (
 type known struct{ *cluster }
 
 func (k known) Alive(_ time.Time, id protocol.BrokerID) bool { return k.alive[id] }
-func (k known) Guessing(time.Time) bool                      { return k.guessing }
-func (k known) Followed(id protocol.BrokerID) bool           { return !k.behind[id] }
+func (k known) PresumesAnyAlive(time.Time) bool              { return k.guessing }
+func (k known) HandoverApplied(id protocol.BrokerID) bool    { return !k.behind[id] }
 func (k known) Loads(id protocol.TopicID) []Load             { return k.loads[id] }
 func (k known) Free(protocol.BrokerID) int64                 { return -1 }
 

@@ -79,7 +79,7 @@ var commands = map[string]func(*cluster, line, []line) string{
 	"elect-leaders":   (*cluster).electLeaders,
 	"reassign":        (*cluster).reassign,
 	"give-back":       func(c *cluster, l line, _ []line) string { return c.arrange(l, giveBack) },
-	"relieve":         func(c *cluster, l line, _ []line) string { return c.arrange(l, MoveLeaders) },
+	"relieve":         func(c *cluster, l line, _ []line) string { return c.arrange(l, MoveLeadersAndShrinkISRs) },
 	"grow":            func(c *cluster, l line, _ []line) string { return c.arrange(l, Grow) },
 	"vacate": func(c *cluster, l line, _ []line) string {
 		return c.arrange(l, func(env Env, v *image.Image, most int, rested func(protocol.BrokerID) bool) []*record.Record {

@@ -53,7 +53,8 @@ func (d *decision) heartbeat(req *kmsg.BrokerHeartbeatRequest) (Outcome, error) 
 	return d.divisible(resp)
 }
 
-// noteCutOff records whether a broker is cut off from the object store. MoveLeaders then moves its leaderships.
+// noteCutOff records whether a broker is cut off from the object store. MoveLeadersAndShrinkISRs then moves its
+// leaderships.
 func (d *decision) noteCutOff(b *image.Broker, cutOff bool) {
 	if cutOff == b.CutOff || d.view.MetadataLevel() < record.LevelOfCustody {
 		return
@@ -83,7 +84,7 @@ func (d *decision) mayStop(b *image.Broker, insists bool) bool {
 	case d.leadsAny(b.ID):
 		d.shutDown(b)
 		return false
-	case b.InControlledShutdown && !d.sessions().Followed(b.ID):
+	case b.InControlledShutdown && !d.sessions().HandoverApplied(b.ID):
 		return false
 	}
 	d.fence(b)
@@ -120,12 +121,14 @@ func (d *decision) checkBrokerEpoch(id int32, epoch int64) error {
 
 // Sessions is what the leader of the quorum knows of brokers and no record says.
 type Sessions interface {
-	// Alive tells whether the registered incarnation of a broker may be: it has been heard of within its session, or there was hardly time for that since this leadership began.
+	// Alive reports whether a broker's registered incarnation has a session that it has renewed, or is presumed
+	// alive because this controller became active too recently to have had a heartbeat.
 	Alive(now time.Time, id protocol.BrokerID) bool
-	// Guessing tells whether a broker in service is Alive for lack of time alone.
-	Guessing(now time.Time) bool
-	// Followed tells whether the other brokers in service have applied the records that moved the leaderships of a broker in controlled shutdown.
-	Followed(id protocol.BrokerID) bool
+	// PresumesAnyAlive reports whether some unfenced broker is Alive only by that presumption.
+	PresumesAnyAlive(now time.Time) bool
+	// HandoverApplied reports whether the other unfenced brokers have applied the records that moved the
+	// leaderships of a broker in controlled shutdown.
+	HandoverApplied(id protocol.BrokerID) bool
 	// Loads is what is known of a topic's partitions, by number; of those that are not in it nothing is.
 	Loads(topic protocol.TopicID) []Load
 	// Free is how many bytes a broker's disks have left; negative: not known.
@@ -143,7 +146,7 @@ func (d *decision) sessions() Sessions {
 type strangers struct{}
 
 func (strangers) Alive(time.Time, protocol.BrokerID) bool { return false }
-func (strangers) Guessing(time.Time) bool                 { return false }
-func (strangers) Followed(protocol.BrokerID) bool         { return true }
+func (strangers) PresumesAnyAlive(time.Time) bool         { return false }
+func (strangers) HandoverApplied(protocol.BrokerID) bool  { return true }
 func (strangers) Loads(protocol.TopicID) []Load           { return nil }
 func (strangers) Free(protocol.BrokerID) int64            { return -1 }

@@ -1,5 +1,8 @@
 package decide
 
+// A broker is *unfit* if it is alive, but much slower than its peers or out of their reach (the manual's "sick node").
+// image.Broker.Unfit then holds the reason, which may apply to only some of its log directories.
+
 import (
 	"cmp"
 	"slices"
@@ -11,19 +14,21 @@ import (
 	"ottla/protocol"
 )
 
-// MarkUnfit returns the record that has a broker step aside, or return if mark is nil. MoveLeaders does the rest.
-func MarkUnfit(b *image.Broker, mark *fitness.Mark) *record.Record {
-	marked := *b
-	marked.Unfit = mark
-	return record.Of(marked.Registration())
+// SetUnfit returns the record that declares a broker unfit, or fit again if reason is nil. It changes no partition.
+func SetUnfit(b *image.Broker, reason *fitness.Mark) *record.Record {
+	next := *b
+	next.Unfit = reason
+	return record.Of(next.Registration())
 }
 
-// MoveLeaders takes at most so many leaderships from brokers that should not lead (see brokerState), and gives them to
-// in-sync replicas. A broker that has stepped aside also leaves the ISRs that can spare it.
-func MoveLeaders(env Env, v *image.Image, most int, hasSpace func(protocol.BrokerID) bool) []*record.Record {
+// MoveLeadersAndShrinkISRs gives the leaderships of brokers that should not lead (see brokerState) to in-sync
+// replicas, and removes unfit followers from the ISRs that can spare them. It changes at most limit partitions.
+func MoveLeadersAndShrinkISRs(
+	env Env, v *image.Image, limit int, hasSpace func(protocol.BrokerID) bool,
+) []*record.Record {
 	d := &decision{Env: env, view: v, hasSpace: hasSpace}
 	hasUnfit := v.HasUnfit()
-	hasOtherCause := func(b *image.Broker) bool { return d.brokerState(b.ID, nil, nil).has(^causeSick) }
+	hasOtherCause := func(b *image.Broker) bool { return d.brokerState(b.ID, nil, nil).has(^causeUnfit) }
 	if !hasUnfit && !slices.ContainsFunc(v.Brokers(), hasOtherCause) {
 		return nil
 	}
@@ -47,7 +52,7 @@ func MoveLeaders(env Env, v *image.Image, most int, hasSpace func(protocol.Broke
 				next.ELR = d.eligible(t, p, next)
 			}
 			d.change(t, int32(n), next)
-			if len(d.records) == most {
+			if len(d.records) == limit {
 				return d.records
 			}
 		}
@@ -61,7 +66,7 @@ func (d *decision) bestLeader(t *image.Topic, p *image.Partition) protocol.Broke
 		return p.Leader
 	}
 	candidates := p.ISR
-	if len(p.ISR) == 1 && d.minISR(t, p) > 1 && d.burden(p, p.Leader) == fitness.Blocks {
+	if len(p.ISR) == 1 && d.minISR(t, p) > 1 && d.unfitness(p, p.Leader) == fitness.Blocks {
 		candidates = p.ELR // no follower can catch up with this leader, so the partition fails over as if it were dead
 	}
 	successor := p.Leader
@@ -70,19 +75,20 @@ func (d *decision) bestLeader(t *image.Topic, p *image.Partition) protocol.Broke
 		case !slices.Contains(candidates, id) || !d.serves(p, id) || !state.canTakeOver():
 		case state.shouldLead():
 			return id
-		case d.burden(p, id) < d.burden(p, successor):
-			successor = id // a drained broker leads better than a sick one, and a slow one better than a stalled one
+		case d.unfitness(p, id) < d.unfitness(p, successor):
+			successor = id // a drained broker leads better than an unfit one, and a slow one better than a stalled one
 		}
 	}
 	return successor
 }
 
-func (d *decision) burden(p *image.Partition, id protocol.BrokerID) fitness.Burden {
+// unfitness ranks a replica by how much it delays the writes that wait for it. It is 0 for a fit one.
+func (d *decision) unfitness(p *image.Partition, id protocol.BrokerID) fitness.Burden {
 	return d.view.UnfitFor(p, id).Burden()
 }
 
-// withoutUnfit returns the ISR of p without the followers that have stepped aside, as far as fitness.ISRFloor allows.
-// The greatest burdens leave first, and of those the slowest.
+// withoutUnfit returns the ISR of p without its unfit followers, as far as fitness.ISRFloor allows. The most unfit
+// leave first, and of those the slowest.
 func (d *decision) withoutUnfit(t *image.Topic, p *image.Partition, leader protocol.BrokerID) []protocol.BrokerID {
 	isUnfit := func(id protocol.BrokerID) bool { return id != leader && d.view.UnfitFor(p, id) != nil }
 	if !slices.ContainsFunc(p.ISR, isUnfit) {
@@ -91,7 +97,7 @@ func (d *decision) withoutUnfit(t *image.Topic, p *image.Partition, leader proto
 	leaving := filter(p.ISR, isUnfit)
 	slices.SortStableFunc(leaving, func(a, b protocol.BrokerID) int {
 		return cmp.Or(
-			cmp.Compare(d.burden(p, b), d.burden(p, a)),
+			cmp.Compare(d.unfitness(p, b), d.unfitness(p, a)),
 			cmp.Compare(d.view.Unfit(b).Latency, d.view.Unfit(a).Latency),
 		)
 	})
@@ -102,22 +108,22 @@ func (d *decision) withoutUnfit(t *image.Topic, p *image.Partition, leader proto
 	return filter(p.ISR, func(id protocol.BrokerID) bool { return !slices.Contains(leaving, id) })
 }
 
-// addsUnfit reports whether a proposed ISR adds a replica that has stepped aside and is not needed. The leader may
-// not have seen the mark yet.
+// addsUnfit reports whether a proposed ISR adds an unfit replica that is not needed. The leader may not know yet
+// that it is unfit.
 func (d *decision) addsUnfit(t *image.Topic, p *image.Partition, isr []protocol.BrokerID) bool {
 	return slices.ContainsFunc(isr, func(id protocol.BrokerID) bool {
-		mark := d.view.UnfitFor(p, id)
-		if mark == nil || slices.Contains(p.ISR, id) {
+		reason := d.view.UnfitFor(p, id)
+		if reason == nil || slices.Contains(p.ISR, id) {
 			return false
 		}
 		staying := filter(p.ISR, func(member protocol.BrokerID) bool {
-			return member == p.Leader || !mark.MayReplace(d.view.UnfitFor(p, member))
+			return member == p.Leader || !reason.MayReplace(d.view.UnfitFor(p, member))
 		})
-		return !mark.IsNeeded(p.Leader, len(staying), d.minISR(t, p))
+		return !reason.IsNeeded(p.Leader, len(staying), d.minISR(t, p))
 	})
 }
 
-// keepsUp reports whether a replica is in service and has not stepped aside, so that it is worth waiting for.
+// keepsUp reports whether a replica is in service and fit, so that it is worth waiting for.
 func (d *decision) keepsUp(p *image.Partition, id protocol.BrokerID) bool {
 	return d.serves(p, id) && d.view.UnfitFor(p, id) == nil
 }

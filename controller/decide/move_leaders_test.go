@@ -73,15 +73,15 @@ func TestABrokerStepsAsideAsFarAsTheISRCanSpareIt(t *testing.T) {
 	} {
 		img := withPartition(c.replicas, c.configs...)
 		for id, mark := range c.marks {
-			img = after(img, MarkUnfit(img.Broker(id), mark))
+			img = after(img, SetUnfit(img.Broker(id), mark))
 		}
 		roomy := func(protocol.BrokerID) bool { return true }
-		img = after(img, MoveLeaders(Env{}, img, math.MaxInt, roomy)...)
+		img = after(img, MoveLeadersAndShrinkISRs(Env{}, img, math.MaxInt, roomy)...)
 		p := &img.Topic("t").Partitions[0]
 		if got := fmt.Sprint(p.Leader, p.ISR); got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
-		if again := append(MoveLeaders(Env{}, img, 1, roomy), ElectPreferred(Env{}, img, 1, roomy, true)...); len(again) > 0 {
+		if again := append(MoveLeadersAndShrinkISRs(Env{}, img, 1, roomy), ElectPreferred(Env{}, img, 1, roomy, true)...); len(again) > 0 {
 			t.Errorf("%s: the partition changes again: %v", name, again)
 		}
 	}
@@ -89,7 +89,7 @@ func TestABrokerStepsAsideAsFarAsTheISRCanSpareIt(t *testing.T) {
 
 func TestAMarkedBrokerJoinsOnlyAShortISR(t *testing.T) {
 	img := withPartition(idList{1, 2, 3})
-	d := &decision{view: after(img, MarkUnfit(img.Broker(3), &fitness.Mark{Cause: fitness.DiskSlow}))}
+	d := &decision{view: after(img, SetUnfit(img.Broker(3), &fitness.Mark{Cause: fitness.DiskSlow}))}
 	topic := img.Topic("t")
 	p := topic.Partitions[0]
 	for _, c := range []struct {
@@ -114,7 +114,7 @@ func TestOnlyAStalledDiskIsAnOutage(t *testing.T) {
 		{Cause: fitness.DiskSlow}:                      "[]",
 	} {
 		img := withPartition(idList{1, 2, 3})
-		outages, _ := Outages(Env{}, after(img, MarkUnfit(img.Broker(2), mark)), time.Time{})
+		outages, _ := Outages(Env{}, after(img, SetUnfit(img.Broker(2), mark)), time.Time{})
 		if got := fmt.Sprint(outages); got != want {
 			t.Errorf("%+v: %s, want %s", mark, got, want)
 		}
@@ -124,8 +124,8 @@ func TestOnlyAStalledDiskIsAnOutage(t *testing.T) {
 func TestAMarkedBrokerJoinsInPlaceOfASickerFollower(t *testing.T) {
 	img := withPartition(idList{1, 2, 3})
 	img = after(img,
-		MarkUnfit(img.Broker(2), &fitness.Mark{Cause: fitness.Unreachable}),
-		MarkUnfit(img.Broker(3), &fitness.Mark{Cause: fitness.DiskSlow}))
+		SetUnfit(img.Broker(2), &fitness.Mark{Cause: fitness.Unreachable}),
+		SetUnfit(img.Broker(3), &fitness.Mark{Cause: fitness.DiskSlow}))
 	d, topic := &decision{view: img}, img.Topic("t")
 	p := topic.Partitions[0]
 	p.ISR = idList{1, 2}
@@ -145,8 +145,8 @@ func TestAnEligibleReplicaTakesOverFromALeaderThatNoneCanCopy(t *testing.T) {
 		id := img.Topic("t").ID
 		img = after(img,
 			record.Of(&record.PartitionChange{TopicId: id[:], Isr: brokerList(idList{1}), Elr: brokerList(idList{3})}),
-			MarkUnfit(img.Broker(1), &fitness.Mark{Cause: cause}))
-		img = after(img, MoveLeaders(Env{}, img, math.MaxInt, func(protocol.BrokerID) bool { return true })...)
+			SetUnfit(img.Broker(1), &fitness.Mark{Cause: cause}))
+		img = after(img, MoveLeadersAndShrinkISRs(Env{}, img, math.MaxInt, func(protocol.BrokerID) bool { return true })...)
 		p := &img.Topic("t").Partitions[0]
 		if got := fmt.Sprint(p.Leader, p.ISR, p.ELR); got != want {
 			t.Errorf("%s: the leader, the ISR and the ELR are %s, want %s", cause, got, want)
@@ -160,7 +160,7 @@ func TestAMarkSurvivesTheFormatAndNeedsItsLevel(t *testing.T) {
 		Latency: time.Second, PeerLatency: time.Millisecond, SinceMs: 7, Recovering: true,
 	}
 	img := withPartition(idList{1})
-	marking := MarkUnfit(img.Broker(2), mark)
+	marking := SetUnfit(img.Broker(2), mark)
 	encoded, _ := record.TryEncode([]*record.Record{marking})
 	marked, _, err := img.ApplyList(img.Offset()+1, 1, encoded)
 	if err != nil {
@@ -172,7 +172,7 @@ func TestAMarkSurvivesTheFormatAndNeedsItsLevel(t *testing.T) {
 	if level := record.Level(marking); level != record.LevelOfFitness {
 		t.Errorf("the record needs level %d", level)
 	}
-	if returned := after(marked, MarkUnfit(marked.Broker(2), nil)); returned.HasUnfit() {
+	if returned := after(marked, SetUnfit(marked.Broker(2), nil)); returned.HasUnfit() {
 		t.Error("the mark has stayed")
 	}
 }

@@ -167,7 +167,7 @@ func (s *survey) obstacle(id protocol.BrokerID) causeKind {
 		return targetDrained
 	case s.isDown(id):
 		return targetDown
-	case state.has(causeSick):
+	case state.has(causeUnfit):
 		return targetUnfit
 	case state.has(causeDiskFull):
 		return targetFull
@@ -222,7 +222,7 @@ func (s *survey) visitLeader(t *image.Topic, n int) {
 			waits = cause{successorFull, id}
 		case state.has(causeCutOff):
 			waits = cause{successorCutOff, id}
-		case state.has(causeSick):
+		case state.has(causeUnfit):
 			waits = cause{replicaUnfit, id}
 		default:
 			s.add(protocol.WorkDrain, p.Leader, cause{kind: electionNext}, t, n)

@@ -74,7 +74,8 @@ func (d *decision) registerBroker(req *kmsg.BrokerRegistrationRequest) (Outcome,
 
 // holds tells whether a registration keeps another process out. That of the node that decides does until it is known who has outlived it: see standing.fresh.
 func (d *decision) holds(b *image.Broker) bool {
-	return d.sessions().Alive(d.now, b.ID) || b.ID == d.view.ControllerID() && !b.Fenced && d.sessions().Guessing(d.now)
+	return d.sessions().Alive(d.now, b.ID) ||
+		b.ID == d.view.ControllerID() && !b.Fenced && d.sessions().PresumesAnyAlive(d.now)
 }
 
 func containsAll(list, wanted []protocol.DirectoryID) bool {

@@ -28,18 +28,18 @@ func (m *Machine) registered(now time.Time, b Broker, incarnation protocol.ID) {
 	if s := m.sessions[b.ID]; s == nil || s.epoch != b.Epoch {
 		m.begin(now, b.ID, b.Epoch, incarnation)
 	}
-	m.Heard(now, b, protocol.NoOffset)
+	m.Renew(now, b, protocol.NoOffset)
 }
 
 // heartbeat: who may stop is out of service with this very decision, and is not waited for.
 func (m *Machine) heartbeat(now time.Time, offset protocol.Offset, req *kmsg.BrokerHeartbeatRequest, resp *kmsg.BrokerHeartbeatResponse) {
 	b := Broker{protocol.BrokerID(req.BrokerID), protocol.BrokerEpoch(req.BrokerEpoch)}
-	m.Heard(now, b, protocol.Offset(req.CurrentMetadataOffset))
+	m.Renew(now, b, protocol.Offset(req.CurrentMetadataOffset))
 	s := m.sessions[b.ID]
 	if s == nil || s.epoch != b.Epoch {
 		return
 	}
-	s.full = len(req.CordonedLogDirs) > 0
+	s.diskFull = len(req.CordonedLogDirs) > 0
 	s.unclean = decide.StaticUnclean(req)
 	s.noCompaction = !decide.StaticCompact(req)
 	m.told(s, req)
@@ -48,7 +48,7 @@ func (m *Machine) heartbeat(now time.Time, offset protocol.Offset, req *kmsg.Bro
 	}
 	switch {
 	case resp.ShouldShutdown:
-		s.over = true
+		s.ended = true
 	case req.WantShutdown && offset != protocol.NoOffset:
 		s.handover = max(s.handover, offset)
 	}

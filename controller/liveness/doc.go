@@ -1,5 +1,6 @@
 // Package liveness knows which brokers are alive, as the active controller sees it.
 //
-// Nothing of it is replicated: a new controller gives everybody one full session. It is a machine: it has no clock, no goroutine and no connection, and is driven by whoever drives
-// the quorum. What it finds is decided by decide.Fence, and asked for by decide.Sessions.
+// None of its state is replicated, so a new active controller gives every broker a full session. It has no clock,
+// goroutine or I/O: package quorum drives it, and fences the brokers that expire (decide.Fence). Decisions query it
+// through decide.Sessions.
 package liveness

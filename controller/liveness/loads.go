@@ -19,7 +19,7 @@ func (m *Machine) told(s *session, req *kmsg.BrokerHeartbeatRequest) {
 	if !ok {
 		return
 	}
-	s.free = free
+	s.freeBytes = free
 	for _, l := range loads {
 		if l.Partition >= mostPartitions {
 			continue
@@ -50,8 +50,8 @@ func (m *Machine) Loads(topic protocol.TopicID) []decide.Load { return m.loads[t
 
 // Free implements decide.Sessions.
 func (m *Machine) Free(id protocol.BrokerID) int64 {
-	if s := m.sessions[id]; s != nil && s.free > 0 {
-		return s.free
+	if s := m.sessions[id]; s != nil && s.freeBytes > 0 {
+		return s.freeBytes
 	}
 	return -1
 }

@@ -10,44 +10,46 @@ import (
 	"ottla/protocol"
 )
 
-// unheard is the part of a session, one in so many, for which a new leader takes a broker for alive that it has not heard of: time for two heartbeats as they come. The broker stays in service for its
-// whole session; but another process of its node, such as comes up after a power cut, may take its place.
-const unheard = 4
+// A new active controller presumes a silent broker alive for a *grace period* of timeout/graceDivisor, which is time
+// for two heartbeats. After it, another process may register as that broker, as happens after a power cut. The broker
+// is fenced only after the whole timeout.
+const graceDivisor = 4
 
-// Machine keeps the sessions of brokers. It belongs to the goroutine that drives the quorum. Times are of one clock that does not go back.
+// Machine keeps the brokers' sessions for the active controller. Registrations and heartbeats renew a session, and a
+// broker whose session expires is fenced. Only the quorum's goroutine may use it. Its clock must not go back.
 type Machine struct {
-	session  time.Duration
-	self     Self
-	image    *image.Image // the newest that was published
-	sessions map[protocol.BrokerID]*session
-	fast     map[protocol.BrokerID]time.Time // when a broker was last fenced because it is gone
-	loads    map[protocol.TopicID][]decide.Load
-	judge    fitness.Judge
+	timeout        time.Duration // broker.session.timeout.ms
+	self           Self
+	image          *image.Image // the latest one given to ApplyImage
+	sessions       map[protocol.BrokerID]*session
+	expiredEarlyAt map[protocol.BrokerID]time.Time // see ExpireEarly
+	loads          map[protocol.TopicID][]decide.Load
+	judge          fitness.Judge
 }
 
 var _ decide.Sessions = (*Machine)(nil)
 
-// session is that of one incarnation of a broker.
+// session is what the controller knows of one incarnation of a broker, that is, of one process.
 type session struct {
-	epoch protocol.BrokerEpoch
-	until time.Time // when it is over, or when fencing is asked for again
-	over  bool
-	began time.Time // or when this process woke up
-	heard bool      // since then
-	full  bool      // the broker has no room for what clients send
-	free  int64     // bytes on its disks, as far as it has told; 0: it has not
-	// extended says that Resumed has extended the session since the last heartbeat.
-	extended bool
-	// unclean says that the broker's properties have unclean.leader.election.enable=true.
-	unclean bool
-	// noCompaction says that the log.cleanup.policy of the broker's properties is known to lack compact.
-	noCompaction bool
-	// incarnation is the process that registered.
+	epoch       protocol.BrokerEpoch
 	incarnation protocol.ID
-	// applied is the metadata offset that the broker has applied.
-	applied protocol.Offset
-	// handover is the offset of what last moved leaderships away from the broker in its controlled shutdown; NoOffset: it is in none.
+
+	deadline   time.Time // when it expires; once it has ended, when Expire asks for the fencing again
+	ended      bool      // it has expired, or the broker was allowed to shut down
+	graceStart time.Time // when it began, or when Expire last found that this process had been paused
+	renewed    bool      // since graceStart
+	extended   bool      // since the last renewal, so ExtendAfterPause leaves it alone
+
+	// handover is the metadata offset by which the broker's controlled shutdown has moved its leaderships away. It is
+	// NoOffset outside a controlled shutdown.
 	handover protocol.Offset
+
+	// The broker's heartbeats report the rest.
+	applied      protocol.Offset // how far it has applied the metadata
+	diskFull     bool
+	freeBytes    int64 // on its disks; 0 if unknown
+	unclean      bool  // its properties have unclean.leader.election.enable=true
+	noCompaction bool  // the log.cleanup.policy of its properties is known to lack compact
 }
 
 // Broker is one incarnation of a broker.
@@ -56,33 +58,34 @@ type Broker struct {
 	Epoch protocol.BrokerEpoch
 }
 
-// Self is the broker of this very process.
+// Self is the broker that runs in the controller's own process. Its session never expires.
 type Self struct {
 	ID          protocol.BrokerID
 	Incarnation protocol.ID
 }
 
-// New makes a machine with sessions of the given length (broker.session.timeout.ms). It knows nobody before Took.
-func New(length time.Duration, self Self) *Machine {
+// New returns a Machine that has no sessions until BecomeActive.
+func New(timeout time.Duration, self Self) *Machine {
 	return &Machine{
-		session: length, self: self, image: image.Empty(), sessions: map[protocol.BrokerID]*session{},
-		fast: map[protocol.BrokerID]time.Time{}, loads: map[protocol.TopicID][]decide.Load{},
-		judge: fitness.Judge{SessionTimeout: length},
+		timeout: timeout, self: self, image: image.Empty(), sessions: map[protocol.BrokerID]*session{},
+		expiredEarlyAt: map[protocol.BrokerID]time.Time{}, loads: map[protocol.TopicID][]decide.Load{},
+		judge: fitness.Judge{SessionTimeout: timeout},
 	}
 }
 
-// Took begins a leadership: every registered broker gets one full session, whatever was known of it before.
-// The broker of this very process does not expire; an earlier incarnation of it is not alive, even if a call of it has only come now.
-func (m *Machine) Took(now time.Time, img *image.Image) {
+// BecomeActive starts a term as the active controller. It forgets all sessions, and gives every registered broker a
+// full one.
+func (m *Machine) BecomeActive(now time.Time, img *image.Image) {
 	clear(m.sessions)
 	clear(m.loads)
 	m.judge.Restart()
-	m.Published(now, img)
+	m.ApplyImage(now, img)
 }
 
-// Published takes an image in which registrations have changed, or which shows what became of decisions in doubt. An incarnation that is new here gets a session. What was
-// decided after the image stays.
-func (m *Machine) Published(now time.Time, img *image.Image) {
+// ApplyImage starts a session for each new registration in committed metadata, and drops those of unregistered
+// brokers. A broker epoch is a metadata offset, so a session whose epoch is above the image's offset is newer, and
+// stays.
+func (m *Machine) ApplyImage(now time.Time, img *image.Image) {
 	m.image = img
 	for _, b := range img.Brokers() {
 		s := m.sessions[b.ID]
@@ -90,7 +93,7 @@ func (m *Machine) Published(now time.Time, img *image.Image) {
 			s = m.begin(now, b.ID, b.Epoch, b.Incarnation)
 		}
 		if s.epoch == b.Epoch && b.InControlledShutdown && s.handover == protocol.NoOffset {
-			s.handover = img.Offset() // what moved them is no later
+			s.handover = img.Offset() // the moves are at or before this offset
 		}
 	}
 	for id, s := range m.sessions {
@@ -100,83 +103,94 @@ func (m *Machine) Published(now time.Time, img *image.Image) {
 	}
 }
 
-func (m *Machine) begin(now time.Time, id protocol.BrokerID, epoch protocol.BrokerEpoch, incarnation protocol.ID) *session {
-	s := &session{epoch: epoch, incarnation: incarnation, began: now, until: now.Add(m.session), applied: protocol.NoOffset, handover: protocol.NoOffset}
+func (m *Machine) begin(
+	now time.Time, id protocol.BrokerID, epoch protocol.BrokerEpoch, incarnation protocol.ID,
+) *session {
+	s := &session{
+		epoch: epoch, incarnation: incarnation, graceStart: now, deadline: now.Add(m.timeout),
+		applied: protocol.NoOffset, handover: protocol.NoOffset,
+	}
 	m.sessions[id] = s
 	return s
 }
 
-// Heard says that an incarnation was heard of, and what it has applied. One that is not registered any more is ignored.
-func (m *Machine) Heard(now time.Time, b Broker, applied protocol.Offset) {
+// Renew restarts the timeout of a session, and records the metadata offset that the broker has applied. It ignores
+// an incarnation that is no longer registered.
+func (m *Machine) Renew(now time.Time, b Broker, applied protocol.Offset) {
 	s := m.sessions[b.ID]
 	if s == nil || s.epoch != b.Epoch {
 		return
 	}
-	s.until, s.over, s.heard = now.Add(m.session), false, true
+	s.deadline, s.ended, s.renewed = now.Add(m.timeout), false, true
 	s.extended = false
 	s.applied = max(s.applied, applied)
 }
 
-// Resumed follows a pause of this process, after which heartbeats may still be unread. Sessions that have just ended,
-// or are about to, last another quarter of a session. That happens once, so repeated pauses protect no dead broker.
-func (m *Machine) Resumed(now time.Time) {
-	until := now.Add(m.session / unheard)
+// ExtendAfterPause follows a pause of this process, after which heartbeats may still be unread. Sessions that are
+// just due, or about to be, last one more grace period. That happens once, so repeated pauses protect no dead
+// broker.
+func (m *Machine) ExtendAfterPause(now time.Time) {
+	until := now.Add(m.timeout / graceDivisor)
 	for _, s := range m.sessions {
-		leftToExpire := now.Sub(s.until) > m.session/2 // which grants a full session
-		if !s.over && !s.extended && !leftToExpire && s.until.Before(until) {
-			s.until, s.extended = until, true
+		leftToExpire := now.Sub(s.deadline) > m.timeout/2 // Expire grants a full session then
+		if !s.ended && !s.extended && !leftToExpire && s.deadline.Before(until) {
+			s.deadline, s.extended = until, true
 		}
 	}
 }
 
-// Lost says that the process of an incarnation is known to be gone, not only silent: connections to it are refused. It expires at once, but no more than once in a session: one that is only
-// thought to be gone, since its address refuses this node, stays in service between.
-func (m *Machine) Lost(now time.Time, b Broker) {
+// ExpireEarly makes a session due now, because the broker's address refuses connections. It does so at most once per
+// timeout, so a live broker that refuses only this node stays in service in between.
+func (m *Machine) ExpireEarly(now time.Time, b Broker) {
 	s := m.sessions[b.ID]
-	if s == nil || s.epoch != b.Epoch || s.over || b.ID == m.self.ID {
+	if s == nil || s.epoch != b.Epoch || s.ended || b.ID == m.self.ID {
 		return
 	}
-	if last, ok := m.fast[b.ID]; ok && now.Sub(last) < m.session {
+	if last, ok := m.expiredEarlyAt[b.ID]; ok && now.Sub(last) < m.timeout {
 		return
 	}
-	m.fast[b.ID] = now
-	s.until, s.extended = now, true // Resumed must not give it more time
+	m.expiredEarlyAt[b.ID] = now
+	s.deadline, s.extended = now, true // ExtendAfterPause must not give it more time
 }
 
-// Deadline is when Expire wants to be called; zero for never.
+// Deadline returns when Expire must next be called, or zero for never.
 func (m *Machine) Deadline() (first time.Time) {
 	for id, s := range m.sessions {
-		if m.waits(id, s) && (first.IsZero() || s.until.Before(first)) {
-			first = s.until
+		if m.canExpire(id, s) && (first.IsZero() || s.deadline.Before(first)) {
+			first = s.deadline
 		}
 	}
 	return first
 }
 
-// waits tells whether something is to happen when s is over: its end, or fencing that did not come about.
-func (m *Machine) waits(id protocol.BrokerID, s *session) bool {
-	return id != m.self.ID && (!s.over || !m.fenced(id, s))
+// canExpire reports whether Expire acts at the session's deadline: it ends the session, or asks again for a fencing
+// that the metadata does not show yet.
+func (m *Machine) canExpire(id protocol.BrokerID, s *session) bool {
+	return id != m.self.ID && (!s.ended || !m.isFenced(id, s))
 }
 
-// fenced tells whether the image shows this very incarnation out of service.
-func (m *Machine) fenced(id protocol.BrokerID, s *session) bool {
+// isFenced reports whether the metadata shows the session's incarnation as fenced.
+func (m *Machine) isFenced(id protocol.BrokerID, s *session) bool {
 	b := m.image.Broker(id)
 	return b != nil && b.Epoch == s.epoch && b.Fenced
 }
 
-// Expire ends the sessions that are over, and gives the brokers to be fenced, by id. It gives one again after another session for as long as no image shows it fenced. If it is called
-// half a session late this process slept, and knows nothing of what it did not hear: everybody gets another session.
+// Expire ends the sessions that are due, and returns the brokers to fence, sorted by id. It returns a broker again
+// after each timeout, until the metadata shows it fenced.
+//
+// A call that is over half a timeout late means that this process was paused, and may have missed heartbeats. Every
+// broker then gets a full session instead.
 func (m *Machine) Expire(now time.Time) (fence []Broker) {
 	first := m.Deadline()
-	slept := !first.IsZero() && now.Sub(first) > m.session/2
+	wasPaused := !first.IsZero() && now.Sub(first) > m.timeout/2
 	for id, s := range m.sessions {
 		switch {
-		case !m.waits(id, s):
-		case slept:
-			s.until, s.began, s.heard = now.Add(m.session), now, false
-		case !now.Before(s.until):
-			s.over, s.until = true, now.Add(m.session)
-			if !m.fenced(id, s) {
+		case !m.canExpire(id, s):
+		case wasPaused:
+			s.deadline, s.graceStart, s.renewed = now.Add(m.timeout), now, false
+		case !now.Before(s.deadline):
+			s.ended, s.deadline = true, now.Add(m.timeout)
+			if !m.isFenced(id, s) {
 				fence = append(fence, Broker{id, s.epoch})
 			}
 		}
@@ -185,54 +199,54 @@ func (m *Machine) Expire(now time.Time) (fence []Broker) {
 	return fence
 }
 
-// Alive implements decide.Sessions. Who was not heard of since this leadership began is for a while, but for a predecessor of this very process.
+// Alive implements decide.Sessions. An earlier incarnation of this process's own broker is never alive.
 func (m *Machine) Alive(now time.Time, id protocol.BrokerID) bool {
 	s := m.sessions[id]
 	switch {
-	case s == nil || s.over:
+	case s == nil || s.ended:
 		return false
 	case id == m.self.ID:
 		return s.incarnation == m.self.Incarnation
 	}
-	return s.heard || m.expects(now, s)
+	return s.renewed || m.inGracePeriod(now, s)
 }
 
-// expects tells whether there was hardly time yet to hear of a broker.
-func (m *Machine) expects(now time.Time, s *session) bool {
-	return !s.heard && !s.over && now.Before(s.began.Add(m.session/unheard))
+// inGracePeriod reports whether a broker is silent, but has had too little time to send a heartbeat.
+func (m *Machine) inGracePeriod(now time.Time, s *session) bool {
+	return !s.renewed && !s.ended && now.Before(s.graceStart.Add(m.timeout/graceDivisor))
 }
 
-// Guessing implements decide.Sessions.
-func (m *Machine) Guessing(now time.Time) bool {
+// PresumesAnyAlive implements decide.Sessions.
+func (m *Machine) PresumesAnyAlive(now time.Time) bool {
 	for id, s := range m.sessions {
-		if id != m.self.ID && !m.fenced(id, s) && m.expects(now, s) {
+		if id != m.self.ID && !m.isFenced(id, s) && m.inGracePeriod(now, s) {
 			return true
 		}
 	}
 	return false
 }
 
-// HasUnheard reports whether a broker in service has sent this leadership no heartbeat yet. That lasts a session at
-// most, because the broker is then fenced.
-func (m *Machine) HasUnheard() bool {
+// AwaitsFirstHeartbeat reports whether an unfenced broker has sent this controller no heartbeat yet. That lasts one
+// timeout at most, because the broker is then fenced.
+func (m *Machine) AwaitsFirstHeartbeat() bool {
 	for id, s := range m.sessions {
-		if id != m.self.ID && !s.heard && !s.over && !m.fenced(id, s) {
+		if id != m.self.ID && !s.renewed && !s.ended && !m.isFenced(id, s) {
 			return true
 		}
 	}
 	return false
 }
 
-// Followed implements decide.Sessions. It is false for as long as it is not known. The broker of this process need not say what it has applied, and in service it does not: an answer leaves when this
-// process has applied what was decided before it.
-func (m *Machine) Followed(id protocol.BrokerID) bool {
+// HandoverApplied implements decide.Sessions. It is false while the answer is unknown. This process's own broker is
+// not waited for, because the response leaves only after this process has applied the earlier decisions.
+func (m *Machine) HandoverApplied(id protocol.BrokerID) bool {
 	s := m.sessions[id]
 	if s == nil || s.handover == protocol.NoOffset {
 		return false
 	}
 	for _, b := range m.image.Brokers() {
 		if b.ID == id || b.Fenced || b.ID == m.self.ID {
-			continue // this broker has what its own quorum has published, and sends no heartbeats
+			continue
 		}
 		if other := m.sessions[b.ID]; other == nil || other.applied < s.handover {
 			return false
@@ -241,22 +255,23 @@ func (m *Machine) Followed(id protocol.BrokerID) bool {
 	return true
 }
 
-// HasSpace tells whether a broker takes what clients send, as far as is known: its disk is not full.
+// HasSpace is true unless the broker has reported a full disk.
 func (m *Machine) HasSpace(id protocol.BrokerID) bool {
 	s := m.sessions[id]
-	return s == nil || !s.full
+	return s == nil || !s.diskFull
 }
 
 // Fitness has what the brokers have reported about their disks, CPUs and links.
 func (m *Machine) Fitness() *fitness.Judge { return &m.judge }
 
-// Applied is how far in the metadata a broker was when it was last heard of, and when that was; false if it has not told since this leadership began, or its session is over.
+// Applied returns the metadata offset that a broker has applied, and the time of its last heartbeat. known is false
+// if the broker has reported no offset to this controller, or its session has ended.
 func (m *Machine) Applied(id protocol.BrokerID) (offset protocol.Offset, at time.Time, known bool) {
 	s := m.sessions[id]
-	if s == nil || s.over || s.applied == protocol.NoOffset {
+	if s == nil || s.ended || s.applied == protocol.NoOffset {
 		return protocol.NoOffset, time.Time{}, false
 	}
-	return s.applied, s.until.Add(-m.session), true
+	return s.applied, s.deadline.Add(-m.timeout), true
 }
 
 // StaticUnclean tells whether a broker's last heartbeat said that its properties allow unclean elections.
@@ -273,4 +288,4 @@ func (m *Machine) MayCompact(id protocol.BrokerID) bool {
 }
 
 // SessionTimeout is how long a broker may be silent before it is fenced.
-func (m *Machine) SessionTimeout() time.Duration { return m.session }
+func (m *Machine) SessionTimeout() time.Duration { return m.timeout }

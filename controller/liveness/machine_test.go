@@ -42,7 +42,7 @@ func three() (*Machine, *image.Image) {
 		img = registered(img, id+1)
 	}
 	m := New(length, Self{ID: 1, Incarnation: ownIncarnation})
-	m.Took(at(0), img)
+	m.BecomeActive(at(0), img)
 	return m, img
 }
 
@@ -76,7 +76,7 @@ func alive(t *testing.T, m *Machine, ms int, want ...protocol.BrokerID) {
 
 func TestNobodyIsKnownBeforeTook(t *testing.T) {
 	m := New(length, Self{ID: 1})
-	if !m.Deadline().IsZero() || m.Expire(at(0)) != nil || m.Alive(at(0), 1) || m.Followed(1) {
+	if !m.Deadline().IsZero() || m.Expire(at(0)) != nil || m.Alive(at(0), 1) || m.HandoverApplied(1) {
 		t.Fatal("somebody is")
 	}
 }
@@ -84,10 +84,10 @@ func TestNobodyIsKnownBeforeTook(t *testing.T) {
 func TestANewLeaderGivesOneFullSession(t *testing.T) {
 	m, img := three()
 	alive(t, m, 499, 2, 3)
-	m.Heard(at(1500), Broker{2, 1}, 0)
+	m.Renew(at(1500), Broker{2, 1}, 0)
 	deadline(t, m, 2000)
 	expect(t, m, 1999)
-	m.Took(at(1999), img)
+	m.BecomeActive(at(1999), img)
 	deadline(t, m, 3999)
 	expect(t, m, 3999, Broker{2, 1}, Broker{3, 2})
 	alive(t, m, 3999)
@@ -96,21 +96,21 @@ func TestANewLeaderGivesOneFullSession(t *testing.T) {
 // TestAnotherProcessMayTakeThePlaceOfWhoIsNotHeardOf: after a power cut of a whole cluster, the leader's peers come up as other processes than those that it has registered.
 func TestAnotherProcessMayTakeThePlaceOfWhoIsNotHeardOf(t *testing.T) {
 	m, _ := three()
-	m.Heard(at(400), Broker{3, 2}, 0)
+	m.Renew(at(400), Broker{3, 2}, 0)
 	alive(t, m, 499, 2, 3)
 	alive(t, m, 500, 3)
 	expect(t, m, 500) // it stays in service
-	m.Heard(at(600), Broker{2, 1}, 0)
+	m.Renew(at(600), Broker{2, 1}, 0)
 	alive(t, m, 600, 2, 3)
 }
 
 func TestGuessingEndsWhenAllAreHeardOrHadTime(t *testing.T) {
 	m, img := three()
-	m.Heard(at(10), Broker{2, 1}, 0)
-	if !m.Guessing(at(499)) || m.Guessing(at(500)) {
+	m.Renew(at(10), Broker{2, 1}, 0)
+	if !m.PresumesAnyAlive(at(499)) || m.PresumesAnyAlive(at(500)) {
 		t.Error("3 is to be waited for during a quarter of a session")
 	}
-	if m.Published(at(20), fencing(img, 3, true, false)); m.Guessing(at(20)) {
+	if m.ApplyImage(at(20), fencing(img, 3, true, false)); m.PresumesAnyAlive(at(20)) {
 		t.Error("who is out of service is waited for")
 	}
 }
@@ -122,10 +122,10 @@ func TestTheControllersOwnBrokerDoesNotExpire(t *testing.T) {
 	m.Decided(at(10), 3, reg, done)
 	img = registered(img, 1)
 	alive(t, m, 20, 1, 2, 3)
-	m.Lost(at(20), Broker{1, 3})
+	m.ExpireEarly(at(20), Broker{1, 3})
 	expect(t, m, 2000, Broker{2, 1}, Broker{3, 2})
 	img = fencing(fencing(img, 2, true, false), 3, true, false)
-	m.Published(at(2001), img)
+	m.ApplyImage(at(2001), img)
 	if !m.Deadline().IsZero() {
 		t.Fatal("it would")
 	}
@@ -146,31 +146,31 @@ func TestACallOfAnEarlierProcessIsNoSignOfLife(t *testing.T) {
 
 func TestFencingThatDidNotComeAboutIsAskedForAgain(t *testing.T) {
 	m, img := three()
-	m.Heard(at(1900), Broker{3, 2}, 0)
+	m.Renew(at(1900), Broker{3, 2}, 0)
 	expect(t, m, 2000, Broker{2, 1})
-	m.Heard(at(3500), Broker{3, 2}, 0)
+	m.Renew(at(3500), Broker{3, 2}, 0)
 	deadline(t, m, 4000)
 	expect(t, m, 4000, Broker{2, 1})
-	m.Published(at(4001), fencing(img, 2, true, false))
+	m.ApplyImage(at(4001), fencing(img, 2, true, false))
 	deadline(t, m, 5500)
-	m.Heard(at(4002), Broker{2, 1}, 0)
+	m.Renew(at(4002), Broker{2, 1}, 0)
 	alive(t, m, 4002, 2, 3)
 }
 
 func TestLostIsAboutOneIncarnationAndNotTooOften(t *testing.T) {
 	m, img := three()
-	m.Lost(at(10), Broker{2, 1})
+	m.ExpireEarly(at(10), Broker{2, 1})
 	expect(t, m, 10, Broker{2, 1})
 	img = registered(fencing(img, 2, true, false), 2)
 	epoch := img.Broker(2).Epoch
-	m.Published(at(20), img)
-	m.Lost(at(30), Broker{2, 1}) // late: of the one before
+	m.ApplyImage(at(20), img)
+	m.ExpireEarly(at(30), Broker{2, 1}) // late: of the one before
 	expect(t, m, 30)
-	m.Lost(at(40), Broker{2, epoch}) // too soon
+	m.ExpireEarly(at(40), Broker{2, epoch}) // too soon
 	expect(t, m, 40)
-	m.Heard(at(9000), Broker{2, epoch}, 0)
-	m.Heard(at(9000), Broker{3, 2}, 0)
-	m.Lost(at(10_010), Broker{2, epoch})
+	m.Renew(at(9000), Broker{2, epoch}, 0)
+	m.Renew(at(9000), Broker{3, 2}, 0)
+	m.ExpireEarly(at(10_010), Broker{2, epoch})
 	expect(t, m, 10_010, Broker{2, epoch})
 }
 
@@ -199,7 +199,7 @@ func TestDecisionsAreSignsOfLife(t *testing.T) {
 	done.ErrorCode, done.BrokerEpoch = 0, 7
 	m.Decided(at(10), 7, reg, done)
 	alive(t, m, 10, 2, 3, 4)
-	m.Published(at(11), img) // it has not come that far
+	m.ApplyImage(at(11), img) // it has not come that far
 	alive(t, m, 11, 2, 3, 4)
 	ok := kmsg.NewPtrBrokerHeartbeatResponse()
 	m.Decided(at(1000), protocol.NoOffset, heartbeat(Broker{2, 1}, 2, false), ok)
@@ -219,8 +219,8 @@ func TestARegistrationThatWasNeverCommittedIsForgotten(t *testing.T) {
 	reg.BrokerID, done.BrokerEpoch = 2, 3
 	m.Decided(at(10), 3, reg, done)
 	img = fencing(img, 3, false, false) // this took its place
-	m.Published(at(20), img)
-	m.Lost(at(30), Broker{2, 3})
+	m.ApplyImage(at(20), img)
+	m.ExpireEarly(at(30), Broker{2, 3})
 	expect(t, m, 30)
 	expect(t, m, 2000, Broker{3, 2})
 	expect(t, m, 2020, Broker{2, 1})
@@ -234,25 +234,25 @@ func TestFollowed(t *testing.T) {
 	}
 	followed := func(want bool) {
 		t.Helper()
-		if m.Followed(2) != want {
+		if m.HandoverApplied(2) != want {
 			t.Fatalf("followed: %v", !want)
 		}
 	}
 	followed(false)
 	beat(Broker{2, 1}, 2, true, 3)
 	img = fencing(img, 2, false, true)
-	m.Published(at(11), img)
+	m.ApplyImage(at(11), img)
 	followed(false)
 	beat(Broker{3, 2}, 3, false, protocol.NoOffset)
 	followed(true)                 // 1 is this broker: it sends no heartbeats
 	beat(Broker{2, 1}, 3, true, 4) // something had come to it
 	followed(false)
-	m.Published(at(12), fencing(img, 3, true, false)) // out of service: nobody waits for it
+	m.ApplyImage(at(12), fencing(img, 3, true, false)) // out of service: nobody waits for it
 	followed(true)
 
 	// A new leader does not know what moved what: everything up to its image did.
 	m, _ = three()
-	m.Took(at(0), img)
+	m.BecomeActive(at(0), img)
 	beat(Broker{3, 2}, 2, false, protocol.NoOffset)
 	followed(false)
 	beat(Broker{3, 2}, 3, false, protocol.NoOffset)

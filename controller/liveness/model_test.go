@@ -35,7 +35,7 @@ func TestSessionsAgainstHistory(t *testing.T) {
 				}
 			}
 		}
-		m.Took(at(0), img)
+		m.BecomeActive(at(0), img)
 		everybody(0)
 		const session = int(length / time.Millisecond)
 		fast := map[protocol.BrokerID]int{}
@@ -58,13 +58,13 @@ func TestSessionsAgainstHistory(t *testing.T) {
 					t.Fatalf("seed %d, %d ms: %v is to be fenced, and was heard of at %d", seed, now, b, last.at)
 				}
 				img = fencing(img, int32(b.ID), true, false)
-				m.Published(at(now), img)
+				m.ApplyImage(at(now), img)
 			}
 			for _, b := range img.Brokers() {
 				last := lastSign(history, Broker{b.ID, b.Epoch})
 				if due := last.lost || now-last.at >= session; due && !b.Fenced && b.ID != 1 {
 					t.Fatalf("seed %d, %d ms: %d is in service, and was heard of last at %d", seed, now, b.ID, last.at)
-				} else if want := !due && (!last.none || now-last.at < session/unheard); b.ID != 1 && m.Alive(at(now), b.ID) != want {
+				} else if want := !due && (!last.none || now-last.at < session/graceDivisor); b.ID != 1 && m.Alive(at(now), b.ID) != want {
 					t.Fatalf("seed %d, %d ms: %d is alive: %v", seed, now, b.ID, !want)
 				}
 			}
@@ -72,7 +72,7 @@ func TestSessionsAgainstHistory(t *testing.T) {
 			b := Broker{id, img.Broker(id).Epoch}
 			switch rng.IntN(12) {
 			case 0: // the process is gone
-				m.Lost(at(now), b)
+				m.ExpireEarly(at(now), b)
 				last, ok := fast[id]
 				if since := lastSign(history, b); id != 1 && (!ok || now-last >= session) && !since.lost && now-since.at < session {
 					fast[id] = now
@@ -80,17 +80,17 @@ func TestSessionsAgainstHistory(t *testing.T) {
 				}
 			case 1: // another incarnation
 				img = registered(img, int32(id))
-				m.Published(at(now), img)
+				m.ApplyImage(at(now), img)
 				history = append(history, sign{at: now, b: Broker{id, img.Broker(id).Epoch}, none: true})
 			case 2: // what an earlier one said comes late
-				m.Heard(at(now), Broker{id, b.Epoch - 1}, 0)
-				m.Lost(at(now), Broker{id, b.Epoch - 1})
+				m.Renew(at(now), Broker{id, b.Epoch - 1}, 0)
+				m.ExpireEarly(at(now), Broker{id, b.Epoch - 1})
 			default:
 				if img.Broker(id).Fenced {
 					img = fencing(img, int32(id), false, false)
-					m.Published(at(now), img)
+					m.ApplyImage(at(now), img)
 				}
-				m.Heard(at(now), b, 0)
+				m.Renew(at(now), b, 0)
 				history = append(history, sign{at: now, b: b})
 			}
 		}

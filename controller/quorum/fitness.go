@@ -1,5 +1,7 @@
 package quorum
 
+// This file declares brokers unfit, and fit again. decide/move_leaders.go defines the term.
+
 import (
 	"math"
 	"slices"
@@ -13,11 +15,11 @@ import (
 const (
 	// fitnessPause is the least time between two reviews of the brokers' fitness.
 	fitnessPause = fitness.Interval / 2
-	// A sick active controller tries to hand its role over once in resignPause. Each try takes up to resignTime.
+	// An unfit active controller tries to hand its role over once in resignPause. Each try takes up to resignTime.
 	resignPause, resignTime = 5 * time.Second, 500 * time.Millisecond
 )
 
-// reviewFitness has sick brokers step aside, and others return. Heartbeats drive it, so it needs no timer.
+// reviewFitness updates which brokers are unfit. Heartbeats drive it, so it needs no timer.
 func (q *Machine) reviewFitness() {
 	s := &q.sessions
 	if !s.reviewDue || q.now.Sub(s.reviewedAt) < fitnessPause || !q.mayDecide() || !q.mayPropose() || q.overBudget() {
@@ -28,21 +30,22 @@ func (q *Machine) reviewFitness() {
 		return
 	}
 	changes := q.fitnessChanges()
-	if q.resignIfSick(changes) || len(changes) == 0 {
+	if q.resignIfUnfit(changes) || len(changes) == 0 {
 		return
 	}
-	if q.o.Liveness.HasUnheard() {
-		return // that broker may have crashed, and then the ISRs cannot spare the sick one
+	if q.o.Liveness.AwaitsFirstHeartbeat() {
+		return // that broker may have crashed, and then the ISRs cannot spare the unfit one
 	}
-	var marks []*record.Record
+	var records []*record.Record
 	for _, c := range changes {
 		b := q.speculative.Broker(c.Broker)
-		marks = append(marks, decide.MarkUnfit(b, c.Mark))
+		records = append(records, decide.SetUnfit(b, c.Mark))
 	}
-	// The marks come first, so that MoveLeaders finishes the work if the next entries are lost.
-	err := q.propose(pending{}, marks)
+	// These records come first, so that the moves are decided again if the next entries are lost.
+	err := q.propose(pending{}, records)
 	if err == nil {
-		if moves := decide.MoveLeaders(q.env(), q.speculative, math.MaxInt, q.hasSpace); len(moves) > 0 {
+		moves := decide.MoveLeadersAndShrinkISRs(q.env(), q.speculative, math.MaxInt, q.hasSpace)
+		if len(moves) > 0 {
 			err = q.proposeAll(pending{}, moves, true)
 		}
 	}
@@ -71,20 +74,21 @@ func (q *Machine) fitnessChanges() (changes []fitness.Change) {
 	return q.o.Liveness.Fitness().Review(q.now, brokers, q.o.NodeID)
 }
 
-// resignIfSick hands the role of the active controller over if this node is, or is about to be, marked. It reports
-// whether that is in progress. The successor then writes the mark, because this node's disk may not answer.
+// resignIfUnfit hands the role of the active controller over if this node is unfit, or about to be declared so. It
+// reports whether that is in progress. The successor then writes the record, because this node's disk may not
+// answer.
 //
 // The node keeps its role if the others are no majority without it: commits would wait for it anyway.
-func (q *Machine) resignIfSick(changes []fitness.Change) bool {
+func (q *Machine) resignIfUnfit(changes []fitness.Change) bool {
 	self, s := q.speculative.Broker(q.o.NodeID), &q.sessions
 	if self == nil {
 		return false
 	}
-	mark := self.Unfit
+	reason := self.Unfit
 	if at := slices.IndexFunc(changes, func(c fitness.Change) bool { return c.Broker == self.ID }); at >= 0 {
-		mark = changes[at].Mark
+		reason = changes[at].Mark
 	}
-	if !mark.SlowsQuorum(self.Dirs) {
+	if !reason.SlowsQuorum(self.Dirs) {
 		return false
 	}
 	if tried := q.now.Sub(s.resignedAt); tried < resignPause {
@@ -96,13 +100,13 @@ func (q *Machine) resignIfSick(changes []fitness.Change) bool {
 	if len(successors) <= len(q.conf.GetVoters())/2 {
 		return false
 	}
-	q.o.Logger.Warn("this node is sick, and gives up the role of the active controller", "reason", mark.Reason())
+	q.o.Logger.Warn("this node is sick, and gives up the role of the active controller", "reason", reason.Reason())
 	s.resignedAt = q.now
 	q.transferLeadership(func(id uint64) bool { return slices.Contains(successors, id) })
 	return true
 }
 
-// isUnfit reports whether the broker on a member's node is in service and sick.
+// isUnfit reports whether the broker on a member's node is in service, and unfit in a way that slows the quorum.
 func (q *Machine) isUnfit(raftID uint64) bool {
 	if !q.committed.HasUnfit() {
 		return false

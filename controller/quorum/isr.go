@@ -17,7 +17,7 @@ import (
 const maxISRChanges = 16_000
 
 // decideISRChanges decides the first AlterPartition request of each broker, and returns the requests that are left.
-// All are decided against one image. They cannot conflict, because only a partition's leader may change its ISR.
+// All are decided against one image. They cannot conflict, because only a partition's leader may propose its ISR.
 func (q *Machine) decideISRChanges(waiting []submission) (left []submission) {
 	var records []*record.Record
 	var answers []pending

@@ -165,7 +165,7 @@ func (q *Machine) reviewPlacement() {
 	}
 	settings := q.settings(q.speculative)
 	q.proposeStep(decide.ReplaceLost(q.env(), q.speculative, maxCopies, q.takesReplicas))
-	q.proposeStep(decide.MoveLeaders(q.env(), q.speculative, urgentPerStep, q.hasSpace))
+	q.proposeStep(decide.MoveLeadersAndShrinkISRs(q.env(), q.speculative, urgentPerStep, q.hasSpace))
 	if settings.Bool("auto.leader.rebalance.enable") {
 		most := preferredPerStep + q.speculative.PartitionCount()/100
 		q.proposeStep(decide.ElectPreferred(q.env(), q.speculative, most, q.warmedUp, !coordinatorsAt.After(q.now)))

@@ -28,10 +28,10 @@ func (q *Machine) keepSessions() {
 	switch {
 	case q.o.Liveness == nil || !q.mayDecide():
 	case s.term != q.term:
-		q.o.Liveness.Took(q.now, q.committed)
+		q.o.Liveness.BecomeActive(q.now, q.committed)
 		*s = sessions{term: q.term}
 	case s.due:
-		q.o.Liveness.Published(q.now, q.committed)
+		q.o.Liveness.ApplyImage(q.now, q.committed)
 		s.due = false
 	}
 }
@@ -57,7 +57,7 @@ func (q *Machine) sessionsCheck() time.Time {
 // notePause extends sessions if the driver is overdue, and began its last Ready over half a session ago.
 func (q *Machine) notePause(now time.Time) {
 	if l := q.o.Liveness; l != nil && now.Sub(q.now) > l.SessionTimeout()/2 && now.After(q.Deadline()) {
-		l.Resumed(now)
+		l.ExtendAfterPause(now)
 	}
 }
 
@@ -69,7 +69,7 @@ func (q *Machine) expireSessions(now time.Time) {
 	}
 	for _, s := range q.queue.waiting {
 		if h, ok := s.request.(*kmsg.BrokerHeartbeatRequest); ok {
-			q.o.Liveness.Heard(now, senderOf(h), protocol.NoOffset)
+			q.o.Liveness.Renew(now, senderOf(h), protocol.NoOffset)
 		}
 	}
 	q.sessions.fence = append(q.sessions.fence, q.o.Liveness.Expire(now)...)
@@ -99,7 +99,7 @@ func (q *Machine) decideRoutineHeartbeats() {
 // Lost reports that a broker's process is gone: its address refuses connections. The leader fences it at once.
 func (q *Machine) Lost(now time.Time, id protocol.BrokerID, epoch protocol.BrokerEpoch) {
 	if q.o.Liveness != nil && q.mayDecide() && q.sessions.term == q.term {
-		q.o.Liveness.Lost(now, liveness.Broker{ID: id, Epoch: epoch})
+		q.o.Liveness.ExpireEarly(now, liveness.Broker{ID: id, Epoch: epoch})
 	}
 }
 

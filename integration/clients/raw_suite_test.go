@@ -21,7 +21,8 @@ import (
 // rawRange is what one API key is asked at.
 type rawRange struct{ min, max int16 }
 
-// rawKeys are the versions that ottla serves, without those below access.Kafka4MinVersions.
+// rawKeys are the API keys that this suite compares with Apache Kafka; ottla serves more. A range runs from the
+// lowest version that Kafka 4 serves to the highest that ottla does.
 var rawKeys = map[int16]rawRange{
 	0: {3, 13}, 1: {4, 18}, 2: {1, 11}, 3: {0, 13}, 8: {2, 10}, 9: {1, 10}, 10: {0, 6}, 11: {0, 9}, 12: {0, 4}, 13: {0, 5}, 14: {0, 5}, 15: {0, 6}, 16: {0, 5}, 18: {0, 5}, 19: {2, 7}, 20: {1, 6}, 21: {0, 2}, 22: {0, 5}, 23: {2, 4}, 24: {0, 5}, 25: {0, 4}, 26: {0, 5}, 27: {1, 2}, 28: {0, 6}, 29: {1, 3}, 30: {1, 3}, 31: {1, 3}, 32: {1, 4}, 33: {0, 2}, 35: {1, 5}, 37: {0, 3}, 42: {0, 3}, 43: {0, 2}, 44: {0, 1}, 47: {0, 0}, 48: {0, 1}, 49: {0, 1}, 50: {0, 0}, 55: {0, 2}, 57: {0, 2}, 60: {0, 2}, 61: {0, 0}, 64: {0, 0}, 65: {0, 0}, 66: {0, 2}, 74: {0, 1}, 75: {0, 0}, 80: {0, 1}, 81: {0, 0}, 94: {0, 0},
 }

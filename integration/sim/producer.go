@@ -345,7 +345,7 @@ func (q *produce) append(to *node, again func()) (waits bool) {
 	r.waits.Start(&q.waiter, q, time.Time{})
 	q.waiter.Offset(part.Waiters(), info.NextOffset)
 	q.lost = part.Offsets().Epoch != q.by
-	q.waiter.Ready(0)
+	q.waiter.Arm(0)
 	q.until = to.s.now + q.d.plan.patience
 	r.asked = append(r.asked, q)
 	r.plan(q.until)

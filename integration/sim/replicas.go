@@ -242,8 +242,9 @@ func (r *replicas) outlived(p replica.Proposal) time.Duration {
 
 // Assign has the quorum take note of where replicas are (replica.Controller).
 func (r *replicas) Assign(to protocol.DirectoryID, list []protocol.TopicIDPartition, done func([]error, error)) {
-	r.n.s.forward(r.n, decide.Assignment(r.n.id, r.n.broker.epoch, to, list), func(resp kmsg.Response, err error) {
-		r.do(func() { done(decide.Assigned(resp, err)) })
+	req := decide.NewAssignDirsRequest(r.n.id, r.n.broker.epoch, to, list)
+	r.n.s.forward(r.n, req, func(resp kmsg.Response, err error) {
+		r.do(func() { done(decide.AssignDirsErrors(resp, err)) })
 	})
 }
 

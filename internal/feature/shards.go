@@ -12,7 +12,7 @@ import (
 type ShardFollower struct {
 	Host   *Host
 	Topic  string
-	Lead   func(shard int32, epoch protocol.LeaderEpoch, l *replica.Leadership)
+	Lead   func(shard int32, epoch protocol.LeaderEpoch, l *replica.LeaderLog)
 	Resign func(shard int32, epoch protocol.LeaderEpoch)
 }
 
@@ -38,7 +38,7 @@ func (f *ShardFollower) applyShard(t *image.Topic, shard int32) {
 		f.Resign(shard, state.LeaderEpoch)
 		return
 	}
-	l, err := f.Host.Replicas.Leadership(t.ID, shard, state.LeaderEpoch)
+	l, err := f.Host.Replicas.LeaderLog(t.ID, shard, state.LeaderEpoch)
 	if err != nil {
 		f.Host.Logger.Error("cannot load the coordinator: the log of its partition is unavailable",
 			slog.String("topic", t.Name), slog.Int("shard", int(shard)), slog.Any("error", err))

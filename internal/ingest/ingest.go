@@ -100,10 +100,10 @@ func checkSuperseded(s Storage, img *image.Image, topic string) error {
 	return nil
 }
 
-// Confirm is the last step before a committed batch is acknowledged. It checks again that no restored cluster has taken
-// over the object store. A restore waits only a limited time for this cluster's last acknowledgements, and the batch may
-// have waited longer than that for its replicas.
-func (r *Router) Confirm(id protocol.TopicID) error {
+// CheckNotSuperseded fails for a tiered topic if this cluster is *superseded*: a restored cluster has taken over its
+// object store. It is the last step before a committed batch is acknowledged. A restore waits only a limited time
+// for this cluster's last acknowledgements, and the batch may have waited longer than that for its replicas.
+func (r *Router) CheckNotSuperseded(id protocol.TopicID) error {
 	if r.Storage == nil || !r.Storage.Superseded() {
 		return nil
 	}

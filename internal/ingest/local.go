@@ -142,7 +142,7 @@ func (p *Partition) Await(ctx context.Context, since protocol.LeaderEpoch, offse
 	if err := AwaitCommit(ctx, p.local.Waits, p.leader, since, offset); err != nil {
 		return err
 	}
-	return p.local.Confirm(p.id.ID)
+	return p.local.CheckNotSuperseded(p.id.ID)
 }
 
 var (
@@ -174,7 +174,7 @@ func AwaitCommit(
 		waiter.Finish()
 		return errLeaderChanged
 	}
-	waiter.Ready(0)
+	waiter.Arm(0)
 	select {
 	case <-woken:
 	case <-ctx.Done():

@@ -58,6 +58,6 @@ func (r *Request) Result(p *Pending, finished bool) produce.Result {
 		return result
 	}
 	result := p.result
-	result.Err = r.Router.Confirm(p.topic) // the offset stays, as in every error that follows an append
+	result.Err = r.Router.CheckNotSuperseded(p.topic) // the offset stays, as in every error that follows an append
 	return result
 }

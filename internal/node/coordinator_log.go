@@ -13,17 +13,17 @@ import (
 
 // compressedWith returns the log of a coordinator that writes with the codec that Kafka numbers so.
 // Any other number means no compression; config.Caveats reports it.
-func compressedWith(codec int64, l *replica.Leadership) runtime.PartitionLog {
+func compressedWith(codec int64, l *replica.LeaderLog) runtime.PartitionLog {
 	if codec < int64(batch.Gzip) || codec > int64(batch.Zstd) {
 		return l
 	}
 	c := log.ConfigFrom(config.Values{Override: map[string]string{"compression.type": batch.Codec(codec).String()}})
-	return &compressingLog{Leadership: l, codec: c.Codec, level: c.Level}
+	return &compressingLog{LeaderLog: l, codec: c.Codec, level: c.Level}
 }
 
 // compressingLog compresses the batches of a coordinator, at the codec's default level.
 type compressingLog struct {
-	*replica.Leadership
+	*replica.LeaderLog
 	codec batch.Codec
 	level int
 }
@@ -38,7 +38,7 @@ func (l *compressingLog) Append(records []byte, guard log.Guard) (protocol.Offse
 	if len(compressed) > max(len(records), smallBatch) {
 		compressed = records
 	}
-	return l.Leadership.Append(compressed, guard)
+	return l.LeaderLog.Append(compressed, guard)
 }
 
 // smallBatch is a size in bytes up to which a batch may grow by compression.

@@ -77,7 +77,7 @@ func (l deadLetterLogs) ReadBatch(source protocol.TopicIDPartition, at protocol.
 	if err != nil {
 		return nil, err
 	}
-	leadership, err := l.Replicas.Leadership(source.ID, source.Partition, p.Offsets().FirstEpoch)
+	leadership, err := l.Replicas.LeaderLog(source.ID, source.Partition, p.Offsets().FirstEpoch)
 	if err != nil {
 		return nil, err
 	}

@@ -99,7 +99,7 @@ func (f pauseFinder) stalledISR(t *image.Topic, configured int) (smallest int) {
 		if p.Leader != f.host.ID || len(p.ISR) == len(p.Replicas) || len(p.ISR) >= p.MinISR(configured) {
 			continue
 		}
-		led, err := f.host.Replicas.Leadership(t.ID, int32(n), p.LeaderEpoch)
+		led, err := f.host.Replicas.LeaderLog(t.ID, int32(n), p.LeaderEpoch)
 		if err != nil {
 			continue // it has just been deleted or moved
 		}

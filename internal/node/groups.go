@@ -44,7 +44,7 @@ func (n *Node) openGroups() {
 	codec := configs.values().Int("offsets.topic.compression.codec")
 	shards := &feature.ShardFollower{
 		Host: n.host, Topic: group.Topic, Resign: groups.Resign,
-		Lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
+		Lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.LeaderLog) {
 			// A new epoch of the same leadership changes nothing.
 			groups.Lead(shard, l.FirstEpoch(), compressedWith(codec, l))
 		},

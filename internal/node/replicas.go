@@ -92,8 +92,10 @@ func (c replicaController) AlterISR(proposals []replica.Proposal, done func([]er
 func (c replicaController) Assign(
 	to protocol.DirectoryID, replicas []protocol.TopicIDPartition, done func([]error, error),
 ) {
-	req := decide.Assignment(c.host.ID, c.host.Member.Epoch(), to, replicas)
-	c.host.Metadata.Submit(protocol.Itself, req, func(resp kmsg.Response, err error) { done(decide.Assigned(resp, err)) })
+	req := decide.NewAssignDirsRequest(c.host.ID, c.host.Member.Epoch(), to, replicas)
+	c.host.Metadata.Submit(protocol.Itself, req, func(resp kmsg.Response, err error) {
+		done(decide.AssignDirsErrors(resp, err))
+	})
 }
 
 func alterPartitionOf(p *replica.Proposal) kmsg.AlterPartitionRequestTopicPartition {

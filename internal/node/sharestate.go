@@ -43,7 +43,7 @@ func (n *Node) openShareState() {
 	codec := configs.values().Int("share.coordinator.state.topic.compression.codec")
 	shards := &feature.ShardFollower{
 		Host: n.host, Topic: state.Topic, Resign: coordinator.Resign,
-		Lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
+		Lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.LeaderLog) {
 			coordinator.Lead(shard, l.FirstEpoch(), compressedWith(codec, l))
 		},
 	}

@@ -43,7 +43,7 @@ func (n *Node) openTransactions(router *txn.Router) {
 	}
 	shards := &feature.ShardFollower{
 		Host: n.host, Topic: txn.Topic, Resign: coordinator.Resign,
-		Lead: func(shard int32, now protocol.LeaderEpoch, l *replica.Leadership) {
+		Lead: func(shard int32, now protocol.LeaderEpoch, l *replica.LeaderLog) {
 			coordinator.Lead(shard, l.FirstEpoch(), now, l)
 		},
 	}
@@ -148,8 +148,8 @@ func (t transactions) Submit(c protocol.Client, req kmsg.Request, done func(kmsg
 	t.router.Local.Submit(c, req, done)
 }
 
-func (t transactions) Enlist(e handlers.Enlistment, done func([]error)) {
-	t.router.Verify(txn.Verification(e), done)
+func (t transactions) AddOrVerify(v handlers.Verification, done func([]error)) {
+	t.router.Verify(txn.Verification(v), done)
 }
 
 // verifyOffsets verifies the partition of __consumer_offsets that a producer commits offsets to.

@@ -58,7 +58,7 @@ type sendReader struct {
 }
 
 func (r sendReader) Read(from protocol.Offset, buf []byte) ([]byte, error) {
-	leadership, err := r.replicas.Leadership(r.id.ID, r.id.Partition, r.Offsets().FirstEpoch)
+	leadership, err := r.replicas.LeaderLog(r.id.ID, r.id.Partition, r.Offsets().FirstEpoch)
 	if err != nil {
 		return nil, err
 	}

@@ -62,7 +62,7 @@ func (p *Parts) Open() feature.Feature {
 	}
 	shards := &feature.ShardFollower{
 		Host: p.Host, Topic: protocol.RegistryTopic,
-		Lead:   func(_ int32, _ protocol.LeaderEpoch, l *replica.Leadership) { coordinator.Lead(l.FirstEpoch(), l) },
+		Lead:   func(_ int32, _ protocol.LeaderEpoch, l *replica.LeaderLog) { coordinator.Lead(l.FirstEpoch(), l) },
 		Resign: func(_ int32, epoch protocol.LeaderEpoch) { coordinator.Resign(epoch) },
 	}
 	p.Metadata.Subscribe(func(img *image.Image, d *image.Delta) {

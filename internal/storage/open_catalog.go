@@ -60,7 +60,7 @@ func (s *Parts) openCatalog(j *journal.Journal) objectCatalog {
 	var running sync.WaitGroup
 	shards := &feature.ShardFollower{
 		Host: s.Host, Topic: catalog.Topic, Resign: c.coordinator.Resign,
-		Lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
+		Lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.LeaderLog) {
 			c.coordinator.Lead(shard, l.FirstEpoch(), l)
 			start.Do(func() { running.Go(func() { c.collector.Run(lifetime) }) })
 		},

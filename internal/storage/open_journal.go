@@ -39,7 +39,7 @@ func (b journalBroker) Image() *image.Image {
 }
 
 func (b journalBroker) Leadership(p protocol.TopicIDPartition, epoch protocol.LeaderEpoch) (journal.Log, error) {
-	l, err := b.replicas.Leadership(p.ID, p.Partition, epoch)
+	l, err := b.replicas.LeaderLog(p.ID, p.Partition, epoch)
 	if err != nil {
 		return nil, err
 	}

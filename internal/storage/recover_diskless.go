@@ -101,7 +101,7 @@ func (s *Parts) repeatSwitch(ctx context.Context, id protocol.TopicID) error {
 // holdsPointers loads the local replicas of a topic.
 func (s *Parts) holdsPointers(ctx context.Context, t *image.Topic) (_ bool, failure error) {
 	for i := 0; i < len(t.Partitions) && ctx.Err() == nil; i++ {
-		l, err := s.Replicas.Leadership(t.ID, int32(i), t.Partitions[i].LeaderEpoch)
+		l, err := s.Replicas.LeaderLog(t.ID, int32(i), t.Partitions[i].LeaderEpoch)
 		if err != nil { // no replica is here
 			continue
 		}

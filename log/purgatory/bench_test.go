@@ -18,7 +18,7 @@ func parkAndWake(p *Purgatory, w *Waiter, lists []List, offset protocol.Offset) 
 		w.Bytes(&lists[i], lists[i].Visible())
 	}
 	w.Offset(&lists[0], offset)
-	w.Ready(100)
+	w.Arm(100)
 	lists[0].Advance(offset, 100)
 	w.Finish()
 }

@@ -7,7 +7,8 @@ import (
 	"ottla/protocol"
 )
 
-// List is the waiters of one partition and how far it has come. The zero value stands at offset 0 and must not be copied after first use.
+// List holds one partition's progress (the offset that it has reached, and the bytes that have become visible), and
+// the waiters for more. The zero value stands at offset 0. It must not be copied after first use.
 type List struct {
 	mu     sync.Mutex
 	offset protocol.Offset
@@ -94,9 +95,13 @@ type Mark struct {
 // Mark returns the state of the list. A reader takes it before the read, for Waiter.BytesSince.
 func (l *List) Mark() Mark { return Mark{l.visible.Load(), l.segment.Load()} }
 
-// Fail settles everything that waits here: leadership lost, partition deleted, log truncated. Until the next Advance, waiters that register are failed at once,
-// so that a reply parked just after a failure does not wait for its deadline. (If a Fail and an Advance both fall between an append and its Offset the new
-// leadership's offset is what counts: whoever answers compares leader epochs.)
+// Fail ends every wait on this partition with Failed: the leadership is lost, or the log is deleted or truncated.
+//
+// Until the next Advance, a new waiter fails at once. So a request that is parked just after the failure does not
+// wait for its deadline.
+//
+// Both a Fail and an Advance can fall between an append and its Waiter.Offset. The waiter then sees the offsets of
+// the new leadership, so the caller must compare leader epochs before it acknowledges.
 func (l *List) Fail() {
 	l.mu.Lock()
 	l.Touch()
@@ -123,14 +128,15 @@ func (l *List) Fail() {
 // while the count is the same as before its read. It takes its Mark first.
 func (l *List) Changes() uint32 { return l.changes.Load() >> 1 }
 
-// Touch counts a change that the next read must see, but that wakes no waiter. It follows that change.
-func (l *List) Touch() { l.changes.Add(failedBit << 1) }
+// Touch counts a change that the next read must see, but that wakes no waiter. Call it after making the change.
+func (l *List) Touch() { l.changes.Add(failedBit << 1) } // adds 1 to the count, which lies above failedBit
 
 // Visible is how many bytes became visible here since the list began. Note it before a read, and give it to Waiter.Bytes.
 func (l *List) Visible() int64 { return l.visible.Load() }
 
-// Waiting tells whether anyone waits for an offset, and whether anyone for bytes; without a lock, so it may be asked at every append. A waiter that registers
-// at the same moment is seen by the next one to ask: its own registration compares with what has been reached.
+// Waiting reports whether any waiter waits for an offset, and whether any waits for bytes. It takes no lock, so
+// every append may call it. It can miss a waiter that is registering, but the registration itself checks the
+// progress so far.
 func (l *List) Waiting() (offsets, bytes bool) {
 	return l.offsetsWaiting.Load() > 0, l.bytesWaiting.Load() > 0
 }

@@ -179,7 +179,7 @@ func startRandom(p *Purgatory, w *Waiter, b *bell, real *[4]List, model *[4]mode
 	}
 	need := int64(r.IntN(30))
 	m.short, m.ready = m.short+need, true
-	w.Ready(need)
+	w.Arm(need)
 	m.settle()
 	return m
 }

@@ -20,7 +20,7 @@ const (
 
 // Waiter is one parked reply; it lives in its caller's reusable state and must not be copied. The zero value is ready for Start.
 //
-// The order of calls is Start, any number of Offset and Bytes, Ready, and after the Wake (or without waiting for it) Finish; then it may be started again.
+// The order of calls is Start, any number of Offset and Bytes, Arm, and after the Wake (or without waiting for it) Finish; then it may be started again.
 // Offset conditions are all awaited: one whose list fails is settled, the others go on, so that each partition of a Produce gets its own true answer
 // (Outcome). A failing list of a Bytes condition fires the waiter at once: the reader then reads again and finds the error.
 type Waiter struct {
@@ -31,9 +31,9 @@ type Waiter struct {
 	// state is the exactly-once switch. Its reason is set once, by whoever completes the waiter; the waker is called by whoever adds the second of
 	// reason and armed.
 	state atomic.Uint32
-	// unmet counts the offset conditions still open, plus one for the byte count, plus one for Ready; who takes it to zero completes the waiter.
+	// unmet counts the offset conditions still open, plus one for the byte count, plus one for Arm; who takes it to zero completes the waiter.
 	unmet atomic.Int32
-	// short is how many bytes are still missing. Until Ready adds the need it is zero or less.
+	// short is how many bytes are still missing. Until Arm adds the need it is zero or less.
 	short atomic.Int64
 	// hurt is set when an offset condition was settled by a failure.
 	hurt atomic.Bool
@@ -49,14 +49,14 @@ type Waiter struct {
 	inWheel            bool
 }
 
-// The bits of state: a Reason or withdrawn, and whether Ready was called.
+// The bits of state: a Reason or withdrawn, and whether Arm was called.
 const (
 	withdrawn  = 0x4 // Finish came before anything else
 	reasonMask = 0x7
 	armed      = 0x8
 )
 
-// Start begins to wait: wake is called once after Ready, when a condition of firing holds or the deadline has passed (none if it is the zero time).
+// Start begins to wait: wake is called once after Arm, when a condition of firing holds or the deadline has passed (none if it is the zero time).
 func (p *Purgatory) Start(w *Waiter, wake Waker, deadline time.Time) {
 	if w.wake != nil {
 		panic("purgatory: waiter started again before Finish")
@@ -113,9 +113,10 @@ func (w *Waiter) BytesSince(l *List, since Mark, most int64) {
 	l.bytesWaiting.Add(1)
 }
 
-// Ready says that all conditions are registered and need bytes are missing (0 if only offsets count). If that holds already the waker is called before
-// Ready returns. The waiter must not be touched after Ready but by Finish.
-func (w *Waiter) Ready(need int64) {
+// Arm lets the waiter fire, once all its conditions are registered. need is the number of bytes that are missing, or
+// 0 if only offsets count. If the conditions hold already, the waker is called before Arm returns. After Arm, the
+// caller may only call Finish.
+func (w *Waiter) Arm(need int64) {
 	met := int32(1)
 	if w.short.Add(max(need, 0)) <= 0 {
 		met++
@@ -154,7 +155,7 @@ func (w *Waiter) Finish() Reason {
 // A Bytes condition is never Reached by itself. Valid from Finish to the next Start.
 func (w *Waiter) Outcome(i int) Reason { return w.nodes[i].outcome }
 
-// complete notes the first reason and tells whether this call was the one that must call the waker: the first, after Ready.
+// complete notes the first reason and tells whether this call was the one that must call the waker: the first, after Arm.
 func (w *Waiter) complete(r Reason) bool {
 	for {
 		s := w.state.Load()

@@ -32,39 +32,39 @@ func TestFiring(t *testing.T) {
 		outcomes []Reason
 	}{
 		"offset reached before registration": {
-			run:   func(w *Waiter, a, b *List) { a.Advance(5, 10); w.Offset(a, 5); w.Ready(0) },
+			run:   func(w *Waiter, a, b *List) { a.Advance(5, 10); w.Offset(a, 5); w.Arm(0) },
 			rings: 1, reason: Reached, outcomes: []Reason{Reached},
 		},
-		"offset reached after Ready": {
-			run:   func(w *Waiter, a, b *List) { w.Offset(a, 5); w.Ready(0); a.Advance(4, 1); a.Advance(5, 1) },
+		"offset reached after Arm": {
+			run:   func(w *Waiter, a, b *List) { w.Offset(a, 5); w.Arm(0); a.Advance(4, 1); a.Advance(5, 1) },
 			rings: 1, reason: Reached, outcomes: []Reason{Reached},
 		},
-		"reached between Offset and Ready": {
-			run:   func(w *Waiter, a, b *List) { w.Offset(a, 5); a.Advance(9, 1); w.Ready(0) },
+		"reached between Offset and Arm": {
+			run:   func(w *Waiter, a, b *List) { w.Offset(a, 5); a.Advance(9, 1); w.Arm(0) },
 			rings: 1, reason: Reached, outcomes: []Reason{Reached},
 		},
 		"one of two offsets": {
-			run:   func(w *Waiter, a, b *List) { w.Offset(a, 5); w.Offset(b, 1); w.Ready(0); a.Advance(5, 1) },
+			run:   func(w *Waiter, a, b *List) { w.Offset(a, 5); w.Offset(b, 1); w.Arm(0); a.Advance(5, 1) },
 			rings: 0, reason: Waiting, outcomes: []Reason{Reached, Waiting},
 		},
 		"a failed offset lets the other go on": {
-			run:   func(w *Waiter, a, b *List) { w.Offset(a, 5); w.Offset(b, 1); w.Ready(0); a.Fail(); b.Advance(1, 1) },
+			run:   func(w *Waiter, a, b *List) { w.Offset(a, 5); w.Offset(b, 1); w.Arm(0); a.Fail(); b.Advance(1, 1) },
 			rings: 1, reason: Failed, outcomes: []Reason{Failed, Reached},
 		},
 		"a failed offset alone": {
-			run:   func(w *Waiter, a, b *List) { w.Offset(a, 5); w.Offset(b, 1); w.Ready(0); a.Fail() },
+			run:   func(w *Waiter, a, b *List) { w.Offset(a, 5); w.Offset(b, 1); w.Arm(0); a.Fail() },
 			rings: 0, reason: Waiting, outcomes: []Reason{Failed, Waiting},
 		},
-		"failed before Ready": {
-			run:   func(w *Waiter, a, b *List) { w.Offset(a, 5); a.Fail(); w.Ready(0) },
+		"failed before Arm": {
+			run:   func(w *Waiter, a, b *List) { w.Offset(a, 5); a.Fail(); w.Arm(0) },
 			rings: 1, reason: Failed, outcomes: []Reason{Failed},
 		},
 		"failed before registration": {
-			run:   func(w *Waiter, a, b *List) { a.Fail(); w.Bytes(a, 0); w.Ready(1) },
+			run:   func(w *Waiter, a, b *List) { a.Fail(); w.Bytes(a, 0); w.Arm(1) },
 			rings: 1, reason: Failed, outcomes: []Reason{Failed},
 		},
 		"a failed reader fires at once": {
-			run:   func(w *Waiter, a, b *List) { w.Bytes(a, 0); w.Bytes(b, 0); w.Ready(1); b.Fail() },
+			run:   func(w *Waiter, a, b *List) { w.Bytes(a, 0); w.Bytes(b, 0); w.Arm(1); b.Fail() },
 			rings: 1, reason: Failed, outcomes: []Reason{Waiting, Failed},
 		},
 		"Advance ends a failure and may go back": {
@@ -73,52 +73,52 @@ func TestFiring(t *testing.T) {
 				a.Fail()
 				a.Advance(3, 0)
 				w.Offset(a, 4)
-				w.Ready(0)
+				w.Arm(0)
 			},
 			rings: 0, reason: Waiting, outcomes: []Reason{Waiting},
 		},
 		"a lower Advance changes nothing": {
-			run:   func(w *Waiter, a, b *List) { a.Advance(9, 0); a.Advance(3, 0); w.Offset(a, 9); w.Ready(0) },
+			run:   func(w *Waiter, a, b *List) { a.Advance(9, 0); a.Advance(3, 0); w.Offset(a, 9); w.Arm(0) },
 			rings: 1, reason: Reached, outcomes: []Reason{Reached},
 		},
 		"bytes of two partitions add up": {
 			run: func(w *Waiter, a, b *List) {
 				w.Bytes(a, 0)
 				w.Bytes(b, 0)
-				w.Ready(10)
+				w.Arm(10)
 				a.Advance(1, 6)
 				b.Advance(1, 4)
 			},
 			rings: 1, reason: Reached, outcomes: []Reason{Waiting, Waiting},
 		},
 		"not enough bytes": {
-			run:   func(w *Waiter, a, b *List) { w.Bytes(a, 0); w.Ready(10); a.Advance(1, 9) },
+			run:   func(w *Waiter, a, b *List) { w.Bytes(a, 0); w.Arm(10); a.Advance(1, 9) },
 			rings: 0, reason: Waiting, outcomes: []Reason{Waiting},
 		},
 		"bytes between the read and registration": {
-			run:   func(w *Waiter, a, b *List) { seen := a.Visible(); a.Advance(1, 10); w.Bytes(a, seen); w.Ready(10) },
+			run:   func(w *Waiter, a, b *List) { seen := a.Visible(); a.Advance(1, 10); w.Bytes(a, seen); w.Arm(10) },
 			rings: 1, reason: Reached, outcomes: []Reason{Waiting},
 		},
-		"bytes before Ready": {
-			run:   func(w *Waiter, a, b *List) { w.Bytes(a, 0); a.Advance(1, 10); w.Ready(10); a.Advance(2, 10) },
+		"bytes before Arm": {
+			run:   func(w *Waiter, a, b *List) { w.Bytes(a, 0); a.Advance(1, 10); w.Arm(10); a.Advance(2, 10) },
 			rings: 1, reason: Reached, outcomes: []Reason{Waiting},
 		},
 		"nothing needed": {
-			run:   func(w *Waiter, a, b *List) { w.Bytes(a, 0); w.Ready(0) },
+			run:   func(w *Waiter, a, b *List) { w.Bytes(a, 0); w.Arm(0) },
 			rings: 1, reason: Reached, outcomes: []Reason{Waiting},
 		},
 		"offset and bytes are both needed": {
 			run: func(w *Waiter, a, b *List) {
 				w.Offset(a, 1)
 				w.Bytes(b, 0)
-				w.Ready(3)
+				w.Arm(3)
 				b.Advance(1, 3)
 				a.Advance(1, 0)
 			},
 			rings: 1, reason: Reached, outcomes: []Reason{Reached, Waiting},
 		},
 		"one list twice": {
-			run:   func(w *Waiter, a, b *List) { w.Offset(a, 2); w.Offset(a, 1); w.Ready(0); a.Advance(2, 0) },
+			run:   func(w *Waiter, a, b *List) { w.Offset(a, 2); w.Offset(a, 1); w.Arm(0); a.Advance(2, 0) },
 			rings: 1, reason: Reached, outcomes: []Reason{Reached, Reached},
 		},
 	}
@@ -193,7 +193,7 @@ func TestAdvanceIsNeverLost(t *testing.T) {
 				for i := range parts {
 					w.Offset(&parts[i], protocol.Offset(round+1))
 				}
-				w.Ready(0)
+				w.Arm(0)
 				<-ring.ch
 				if r := w.Finish(); r != Reached {
 					t.Errorf("reason %d", r)
@@ -201,7 +201,7 @@ func TestAdvanceIsNeverLost(t *testing.T) {
 				p.Start(w, ring, soon())
 				seen := parts[0].Visible()
 				w.Bytes(&parts[0], seen)
-				w.Ready((round+1)*step - seen)
+				w.Arm((round+1)*step - seen)
 				<-ring.ch
 				if r := w.Finish(); r != Reached {
 					t.Errorf("reason %d", r)
@@ -236,7 +236,7 @@ func TestFiresOnce(t *testing.T) {
 		if round%2 == 0 {
 			wg.Go(func() { b.Fail() })
 		}
-		w.Ready(1)
+		w.Arm(1)
 		if round%4 == 0 {
 			w.Finish() // a dead connection
 			wg.Wait()

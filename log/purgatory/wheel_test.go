@@ -14,7 +14,7 @@ func TestDeadlines(t *testing.T) {
 			start := time.Now()
 			p.Start(w, ring, start.Add(wait))
 			w.Bytes(new(List), 0)
-			w.Ready(1)
+			w.Arm(1)
 			<-ring.ch
 			if late := time.Since(start) - max(wait, 0); late < 0 || late > 2*tick {
 				t.Errorf("a deadline in %v fired %v late", wait, late)
@@ -33,10 +33,10 @@ func TestFarDeadlineAndNone(t *testing.T) {
 		var far, never Waiter
 		p.Start(&far, ring, time.Now().AddDate(5000, 0, 0))
 		far.Bytes(new(List), 0)
-		far.Ready(1)
+		far.Arm(1)
 		p.Start(&never, ring, time.Time{})
 		never.Bytes(new(List), 0)
-		never.Ready(1)
+		never.Arm(1)
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		if ring.rings.Load() != 0 || far.Finish() != Waiting || never.Finish() != Waiting {
@@ -52,7 +52,7 @@ func TestIdleHasNoTimer(t *testing.T) {
 		p.Start(w, ring, time.Now().Add(time.Minute))
 		var l List
 		w.Bytes(&l, 0)
-		w.Ready(1)
+		w.Arm(1)
 		l.Advance(1, 1)
 		w.Finish()
 		time.Sleep(2 * time.Minute)
@@ -64,7 +64,7 @@ func TestIdleHasNoTimer(t *testing.T) {
 		p.Start(w, ring, time.Now().Add(time.Second))
 		start := time.Now()
 		w.Bytes(&l, l.Visible())
-		w.Ready(1)
+		w.Arm(1)
 		<-ring.ch // of the Advance
 		<-ring.ch
 		if late := time.Since(start) - time.Second; late < 0 || late > 2*tick {

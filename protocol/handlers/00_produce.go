@@ -28,9 +28,17 @@ package handlers
 //     the response is sent at once. With acks=0 there is none, so an error closes the connection instead, which makes
 //     the client refresh its metadata.
 //
+// By default acks=-1 (acks=all) thus waits for an fsync on every member of the ISR; ottla.durability=memory skips it.
+// If the ISR is below min.insync.replicas before the append, nothing is appended: NOT_ENOUGH_REPLICAS. If it falls
+// below after the append, the batch stays in the log and the high watermark stops. The call then waits for the ISR to
+// recover, or gets REQUEST_TIMED_OUT. It never gets NOT_ENOUGH_REPLICAS_AFTER_APPEND.
+//
 // Package ingest has the rules of each kind of topic. It may refuse a batch, block the connection's later requests, or
 // give its result later, also with acks=1 (produce_ingest.go). Only the client id "__admin_client" may write to the
-// broker's internal topics. A batch of a redrive needs Read on that redrive's group (produce_redrive.go).
+// broker's internal topics.
+//
+// A *queue* is a share group (KIP-932), and a *redrive* sends its dead letters back to it. A batch of a redrive
+// needs Read on that redrive's group (produce_redrive.go).
 //
 // A client over its quota (producer_byte_rate) has its batches appended. The response carries the throttle time, for
 // which the connection is not read.
@@ -124,7 +132,7 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 		} else {
 			c.Park(p)
 		}
-		p.waiter.Ready(0)
+		p.waiter.Arm(0)
 		return // Finish calls end
 	}
 	p.end()

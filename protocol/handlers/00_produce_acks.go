@@ -79,7 +79,7 @@ func (p *produceCall) acknowledge(wait *produceWait, outcome purgatory.Reason) e
 	case outcome != purgatory.Reached:
 		return kerr.RequestTimedOut
 	}
-	return p.request.Router.Confirm(wait.partition.ID)
+	return p.request.Router.CheckNotSuperseded(wait.partition.ID) // no restored cluster has taken over the store
 }
 
 // correctResult replaces a success in the response by an error.

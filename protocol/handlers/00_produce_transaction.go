@@ -82,7 +82,7 @@ func (p *produceCall) verifyTransaction() (refusal, ended error) {
 	}
 	var errs []error
 	done := make(chan struct{})
-	p.h.Transactions.Enlist(question, func(all []error) {
+	p.h.Transactions.AddOrVerify(question, func(all []error) {
 		errs = all
 		close(done)
 	})
@@ -100,8 +100,8 @@ func (p *produceCall) verifyTransaction() (refusal, ended error) {
 // collectUnverified returns the question for the coordinator, and fills in p.verifications. A partition that cannot take
 // its batch now keeps that error, even if this broker leads it by the time of the answer. Its batch would lack a guard
 // and get INVALID_TXN_STATE, after which clients give up the transaction.
-func (p *produceCall) collectUnverified() (e Enlistment, refusal error) {
-	e = Enlistment{
+func (p *produceCall) collectUnverified() (e Verification, refusal error) {
+	e = Verification{
 		TransactionalID: string(p.scanner.TransactionalID), ProducerID: protocol.NoProducerID,
 		Add: p.request.AddsPartitions,
 	}

@@ -22,6 +22,16 @@ package handlers
 // A fetch reads all its partitions in one pass (01_fetch_read.go). chooseStep then decides whether to respond
 // (01_fetch_response.go) or to wait. A waiting fetch pins no file, so it reads everything again when it wakes.
 //
+// A fetch returns when the first of these holds:
+//   - min_bytes are available, or max_wait_ms has passed.
+//   - Waiting would not help: no partition is readable, the response cannot grow, or it has a diverging epoch, a closer
+//     replica or an error to report. An unknown or unauthorized partition is no such error (fetchPass.urgent).
+//
+// These waits can outlast max_wait_ms:
+//   - A cold read, of records that the page cache lacks, or a check with another node (awaitIO).
+//   - The connection's earlier fetch in the same session (awaitSession).
+//   - A load from the object store (01_fetch_sources.go).
+//
 // The response holds at most max_bytes (and fetch.max.bytes) in all and partition_max_bytes of each partition, but
 // always one batch if there is any. It ends at the high watermark. With read_committed it ends at the last stable
 // offset, and lists the aborted transactions whose records the client must drop.
@@ -42,8 +52,9 @@ package handlers
 //     it names the current leader epoch. Otherwise it gets NOT_LEADER_OR_FOLLOWER (confirm_leader.go).
 //   - Only the principal that opened a fetch session can use or close it.
 //   - Batches that compaction has emptied are omitted, except the last visible one (see log.Log.Fetch). So are the
-//     batches that a redrive has sent to one queue (see log.ReadResult.SkipOmitted). With protocol.FetchCheckedTag both
-//     are sent, and leader epochs and transaction indexes are checked too.
+//     dead letters that were sent back (*redriven*) for only one share group (*queue*); see log.ReadResult.SkipOmitted.
+//   - A *checked fetch* has ottla's own protocol.FetchCheckedTag, for readers that must tell a gap from corruption. It
+//     gets both kinds of batch, and leader epochs and transaction indexes are checked too.
 //   - A response ends before a corrupt batch, and a fetch of that batch gets KAFKA_STORAGE_ERROR.
 
 import (
@@ -284,7 +295,7 @@ func (f *fetchCall) awaitRecords() {
 		}
 	}
 	f.followSources(deadline)
-	f.waiter.Ready(need)
+	f.waiter.Arm(need)
 }
 
 // awaitIO wakes the parked call once all of f.found.io is done.

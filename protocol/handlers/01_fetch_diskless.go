@@ -1,8 +1,8 @@
 package handlers
 
-// This file is the part of Fetch for diskless topics. Their log holds pointers into shared objects, which a read resolves
-// to the producers' batches. Limits and min_bytes count those batches. They are the response's own copy, but in the
-// memory of the cache of shared objects.
+// This file is the part of Fetch for diskless topics. Their log holds pointer batches, which a read resolves to the
+// producers' batches in shared objects. Limits and min_bytes count the latter. They are the response's own copy, but in
+// the memory of the cache of shared objects.
 
 import "ottla/log"
 
@@ -13,7 +13,7 @@ const resolvedDivisor = 6
 // noteResolved takes the latest read, of a resolved range.
 func (f *fetchCall) noteResolved(r *fetchRead, o log.ReadOptions) {
 	size := f.out.Size()
-	r.resolved = true
+	r.viaPointers = true
 	f.resolvedBytes += size
 	// A response takes half of what can still be lent, and leaves the other partitions to the next one.
 	free := f.h.limitsOf(f.img).maxResolvedLoans - f.h.resolvedLoans.Load()

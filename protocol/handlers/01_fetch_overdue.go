@@ -47,7 +47,7 @@ func (s *skippedReads) note(reads []fetchRead) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range reads {
-		if r := &reads[i]; r.inMemory {
+		if r := &reads[i]; r.fromStore {
 			delete(s.at, r.position())
 		} else if r.stalled {
 			s.add(r)

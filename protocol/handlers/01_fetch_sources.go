@@ -1,14 +1,19 @@
 package handlers
 
-// This file is the seam between Fetch and the sources of records other than the leader's own log: the bucket
-// (01_fetch_tiered.go), the pointers of diskless topics (01_fetch_diskless.go) and a zone's replica
-// (01_fetch_zones.go). The methods here do next to nothing for a plain read.
+// This file is the seam between Fetch and the sources of records other than the leader's own log. Its methods do next
+// to nothing for a plain read. The sources are:
+//
+//   - Tiered storage: older records that have moved to the object store (01_fetch_tiered.go).
+//   - *Shared objects*, each with batches of any partitions. A *diskless* topic writes its records to them, and its log
+//     holds only *pointer batches*, which say where the records are (log/batch/pointer.go, 01_fetch_diskless.go).
+//   - A *zone replica*: a follower of a diskless partition that the clients in its zone take for the leader
+//     (01_fetch_zones.go).
 //
 // Records that are only in tiered storage load in the background, for all partitions at once:
 //
 //   - A fetch that has nothing else to send waits for the first load, up to remote.fetch.max.wait.ms, whatever
 //     max_wait_ms is. Local records end that wait as usual. For a diskless topic it begins when new records wake it.
-//   - A partition that is still loading is answered empty, or with OFFSET_NOT_AVAILABLE under protocol.FetchCheckedTag.
+//   - A partition that is still loading is answered empty, or with OFFSET_NOT_AVAILABLE in a checked fetch.
 //   - A failure of the store is KAFKA_STORAGE_ERROR. Unless there are records to send, it comes after max_wait_ms or
 //     remote.fetch.max.wait.ms, whichever is shorter.
 //   - A slow consumer's fetch waits longer for a load, even if it has other records (01_fetch_overdue.go).
@@ -24,9 +29,9 @@ import (
 
 // fetchSources is what the sources keep about a fetch.
 type fetchSources struct {
-	zone     zoneFetch
-	tiered   *tieredFetch // nil unless a read of tiered storage was pending or has failed
-	inMemory bool         // some read is from the object store
+	zone         zoneFetch
+	tiered       *tieredFetch // nil unless a read of tiered storage was pending or has failed
+	anyFromStore bool         // some read is from the object store
 	// resolvedBytes of the response come from shared objects. full says that there is no memory for more.
 	resolvedBytes int
 	full          bool
@@ -37,17 +42,17 @@ type fetchSources struct {
 
 // readSource is what the sources keep about the read of one partition.
 type readSource struct {
-	load      <-chan struct{} // that the read waits for, unless it has failed before
-	stalled   bool            // the read is pending, or its source has failed
-	staysHere bool            // the client must not be sent to a closer replica
-	standsIn  bool            // the partition is the client's zone replica
-	inMemory  bool            // the range comes from the object store
-	resolved  bool            // and there from shared objects
+	load          <-chan struct{} // that the read waits for, unless it has failed before
+	stalled       bool            // the read is pending, or its source has failed
+	staysHere     bool            // the client must not be sent to a closer replica
+	asZoneReplica bool            // this follower serves the read in the leader's place
+	fromStore     bool            // the records come from the object store, so they are in memory and not in a file
+	viaPointers   bool            // they come from shared objects, through pointer batches
 }
 
 // beginPass comes before each pass over the partitions.
 func (f *fetchCall) beginPass() {
-	f.inMemory, f.resolvedBytes, f.full = false, 0, false
+	f.anyFromStore, f.resolvedBytes, f.full = false, 0, false
 	if f.tiered != nil {
 		f.tiered.pending = nil
 	}
@@ -88,7 +93,7 @@ func (f *fetchCall) readFromSource(r *fetchRead, o log.ReadOptions) (answered bo
 	if f.full && f.img.HasPointers(r.asked.Topic) {
 		o.MaxBytes = 0
 	}
-	if r.standsIn {
+	if r.asZoneReplica {
 		err = f.readAsZoneReplica(r, &o, o.Prefetch)
 	} else if err = r.part.Read(o, &f.out); isAheadOfLog(o.From, f.out.Offsets, err) {
 		err = f.confirmAhead(r, o.Prefetch, err)
@@ -109,10 +114,10 @@ func (f *fetchCall) readFromSource(r *fetchRead, o log.ReadOptions) (answered bo
 	}
 	f.out.Range.Source = f.out.Range.Source.ForReply()
 	if source := f.out.Range.Source; source != nil {
-		_, r.inMemory = source.Memory()
+		_, r.fromStore = source.Memory()
 	}
-	f.inMemory = f.inMemory || r.inMemory
-	f.found.urgent = f.found.urgent || (r.inMemory && !r.resolved)
+	f.anyFromStore = f.anyFromStore || r.fromStore
+	f.found.urgent = f.found.urgent || (r.fromStore && !r.viaPointers)
 	return false, nil
 }
 
@@ -138,10 +143,10 @@ func (f *fetchCall) awaitsSourcesAgain(bytesBefore int) bool {
 
 // detachFromSources comes before the response is written, which a slow client may keep for long.
 func (f *fetchCall) detachFromSources() {
-	if f.inMemory || f.tiered != nil {
+	if f.anyFromStore || f.tiered != nil {
 		f.h.skipped.note(f.reads)
 	}
-	if f.inMemory {
+	if f.anyFromStore {
 		f.unpinCache()
 	}
 }

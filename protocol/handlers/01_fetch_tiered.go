@@ -186,7 +186,7 @@ func (f *fetchCall) waitsAgain(bytesBefore int) bool {
 func (f *fetchCall) borrow(r *fetchRead) bool {
 	block, _ := r.from.Source.Memory()
 	limits := f.h.limitsOf(f.img)
-	if r.resolved {
+	if r.viaPointers {
 		return r.lend(&f.h.resolvedLoans, int64(cap(block)), limits.maxResolvedLoans)
 	}
 	return r.lend(&f.h.tieredLoans, max(int64(len(block)), minLoan), limits.maxTieredLoans)
@@ -216,11 +216,11 @@ func (f *fetchCall) unpinCache() {
 	copies, inline := &f.h.tieredCopies, 0
 	for i := range f.reads {
 		r := &f.reads[i]
-		if !r.inMemory || f.borrow(r) {
+		if !r.fromStore || f.borrow(r) {
 			continue
 		}
 		source, at, size := r.from.Source, r.from.Position, int64(r.from.Size)
-		if copies.Add(size) <= maxTieredCopies && !r.resolved {
+		if copies.Add(size) <= maxTieredCopies && !r.viaPointers {
 			block, _ := source.Memory()
 			r.from.Source = segment.NewMemoryHandle(bytes.Clone(block[at:at+size]), func() { copies.Add(-size) })
 			r.from.Position = 0

@@ -25,7 +25,7 @@ type zoneFetch struct {
 // because a client that sends no leader epoch would stay there.
 func (f *fetchCall) findInZone(r *fetchRead, topic *image.Topic) (part Partition, err error) {
 	index := r.asked.Index
-	if part, r.standsIn = f.h.zoneReplica(f.c, f.img, topic, index); r.standsIn {
+	if part, r.asZoneReplica = f.h.zoneReplica(f.c, f.img, topic, index); r.asZoneReplica {
 		return part, nil
 	}
 	r.staysHere = zoneOf(f.c, f.img, topic) != ""

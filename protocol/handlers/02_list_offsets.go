@@ -134,7 +134,7 @@ func (p *parkedOffsets) await() bool {
 	for _, promised := range promises {
 		p.waiter.Offset(promised.waiters, promised.end)
 	}
-	p.waiter.Ready(0)
+	p.waiter.Arm(0)
 	return true
 }
 

@@ -89,7 +89,7 @@ func (p *parkedOffsets) followLookups() purgatory.Waker {
 		w.waiter.Offset(&w.leaders, 1)
 		p.sendForwarded(p.forwarding, wait, func() { w.leaders.Advance(1, 0) })
 	}
-	w.waiter.Ready(0)
+	w.waiter.Arm(0)
 	return w
 }
 

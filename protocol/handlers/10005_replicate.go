@@ -56,7 +56,7 @@ func (h *Handlers) replicate(_ *row, c *server.Call) {
 	c.Park(r)
 	h.Purgatory.Start(&r.waiter, c, c.Received.Add(min(time.Duration(call.MaxWaitMs)*time.Millisecond, maxWait)))
 	r.waiter.Bytes(sub.News(), seen)
-	r.waiter.Ready(1)
+	r.waiter.Arm(1)
 }
 
 func (h *Handlers) subscribe(

@@ -146,7 +146,7 @@ func (h *Handlers) writeForwardedMarker(q *leaderQuery, done func(error)) {
 	w := &markerWait{done: func() { done(kerr.ErrorForCode(out.ErrorCode)) }}
 	h.Purgatory.Start(&w.waiter, w, time.Now().Add(markersTimeout))
 	h.writeMarker(w, h.Controller.Image().TopicByID(q.Partition.ID), out, q.Marker)
-	w.waiter.Ready(0)
+	w.waiter.Arm(0)
 }
 
 func awaitCallback(ctx context.Context, start func(done func(error))) error {

@@ -90,7 +90,7 @@ func (h *Handlers) writeMarkers(
 			}
 		})
 	}
-	w.waiter.Ready(0)
+	w.waiter.Arm(0)
 }
 
 // forwardMarker leaves a marker to the leader if this broker is the client's zone replica, and reports whether it did.

@@ -21,7 +21,7 @@ type ShareCoordinator interface {
 }
 
 func writeShareGroupStateRow() row {
-	r := api(upTo(0, 0), onPeers, adminFrame, later, open("a node of the cluster, which has proved it"),
+	r := api(upTo(0, 0), nodesOnly, adminFrame, later, open("a node of the cluster, which has proved it"),
 		writeShareGroupState)
 	r.refuse = refuseShareGroupState
 	return r.when(func(o *Options) bool { return o.Nodes != nil && o.Nodes.ShareCoordinator != nil })

@@ -11,25 +11,29 @@ import (
 	"ottla/protocol/server"
 )
 
-// defaultTimeout is for calls whose request has no timeout of its own: Kafka's request.timeout.ms, which is how long its brokers wait for their controller.
+// defaultTimeout is for requests without a timeout of their own. It is Kafka's request.timeout.ms, for which its
+// brokers wait for their controller.
 const defaultTimeout = 30 * time.Second
 
-// await parks r's call until start's callback is called, or timeout has passed: then answer gets REQUEST_TIMED_OUT, though what was begun may still happen. It returns nil, which the handler returns.
-//
-// The wait is an ordinary one of the purgatory, for offset 1 of a list of its own: so a late or a second callback, and the end of the connection, find nothing to wake.
-func await[T any](r *request, timeout time.Duration, start func(done func(T, error)), answer func(T, error) kmsg.Response) kmsg.Response {
+// await calls start, and parks the call until start's work calls done. answer turns that result into the response.
+// After the timeout, answer gets REQUEST_TIMED_OUT instead, though the work may still succeed. A late or second call
+// of done is ignored. await returns nil, which the handler returns to say that it has parked the call.
+func await[T any](
+	r *request, timeout time.Duration, start func(done func(T, error)), answer func(T, error) kmsg.Response,
+) kmsg.Response {
 	start(park(r, r.call.Received.Add(max(timeout, 0)), answer).called)
 	return nil
 }
 
-// park parks r's call until called is, or a moment has passed; the zero time is none: then whoever was asked has to answer, and only the end of the connection comes before that.
+// park parks the call until awaited.called delivers a result, the deadline passes or the connection ends. The zero
+// time means no deadline.
 func park[T any](r *request, deadline time.Time, answer func(T, error) kmsg.Response) *awaited[T] {
 	p := &awaited[T]{answer: answer}
 	p.start(r, deadline)
 	return p
 }
 
-// parkRaw is park for replies that are no type of kmsg's: write makes the reply.
+// parkRaw is park for a response that is not a kmsg type. write encodes it.
 func parkRaw[T any](r *request, deadline time.Time, write func(*server.Call, T, error)) *awaited[T] {
 	p := &awaited[T]{write: write}
 	p.start(r, deadline)
@@ -40,8 +44,8 @@ func (p *awaited[T]) start(r *request, deadline time.Time) {
 	p.r = r
 	r.call.Park(p)
 	r.Purgatory.Start(&p.waiter, r.call, deadline)
-	p.waiter.Offset(&p.list, 1)
-	p.waiter.Ready(0)
+	p.waiter.Offset(&p.list, 1) // the list is private, and called advances it to 1
+	p.waiter.Arm(0)
 }
 
 type awaited[T any] struct {

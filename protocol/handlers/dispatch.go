@@ -89,12 +89,12 @@ func (h *Handlers) row(key int16) *row {
 
 func (h *Handlers) scopeOf(c *server.Call) scope {
 	if _, proved := c.Conn.Peer(); proved {
-		return onPeers
+		return nodesOnly
 	}
 	if h.NodeListener != "" && c.Conn.Listener() == h.NodeListener {
-		return onNodes
+		return onNodeListener
 	}
-	return onClients
+	return onClientListener
 }
 
 // request is one call on its way through a handler of kmsg's types.

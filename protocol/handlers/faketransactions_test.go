@@ -44,6 +44,6 @@ func (fakeTransactions) Submit(_ protocol.Client, req kmsg.Request, done func(km
 	go done(resp)
 }
 
-func (fakeTransactions) Enlist(e Enlistment, done func([]error)) {
+func (fakeTransactions) AddOrVerify(e Verification, done func([]error)) {
 	go done(make([]error, len(e.Partitions)))
 }

@@ -38,7 +38,7 @@ type metadataFetch struct {
 // wantsMetadata tells whether a node asks for the metadata's log, and from where.
 func (f *fetchCall) wantsMetadata() (p wire.FetchPartition, ok bool) {
 	s := &f.scanner
-	if f.h.Metadata == nil || s.Topics != 1 || s.AllPartitions != 1 || f.c.Version < snapshotsSince || s.SessionEpoch > wire.InitialSessionEpoch || f.h.scopeOf(f.c) != onPeers {
+	if f.h.Metadata == nil || s.Topics != 1 || s.AllPartitions != 1 || f.c.Version < snapshotsSince || s.SessionEpoch > wire.InitialSessionEpoch || f.h.scopeOf(f.c) != nodesOnly {
 		return p, false
 	}
 	name, id, _ := s.NextTopic()
@@ -65,7 +65,7 @@ func (f *fetchCall) fetchMetadata(p wire.FetchPartition) {
 	f.c.Park(m)
 	f.h.Purgatory.Start(&m.waiter, f.c, f.c.Received.Add(min(time.Duration(s.MaxWaitMs)*time.Millisecond, maxWait)))
 	m.waiter.Offset(f.h.Metadata.CommittedWaiters(), max(p.FetchOffset, 0)+1)
-	m.waiter.Ready(0)
+	m.waiter.Arm(0)
 }
 
 // maxMetadataBytes is how many bytes of entries one answer holds; always one entry.

@@ -60,26 +60,26 @@ type Joiner interface {
 func nodeTable() []row {
 	const proved = "a node of the cluster, which has proved it"
 	relayed := func(key int16) row {
-		return direct(key, ours(key), onPeers, forwardFrame, now, open(proved), (*Handlers).relay).when(hasNodes)
+		return direct(key, ours(key), nodesOnly, forwardFrame, now, open(proved), (*Handlers).relay).when(hasNodes)
 	}
 	return []row{
 		direct(peer.KeyHello, ours(peer.KeyHello), everywhere, firstFrame, later, open("proves who calls"), (*Handlers).hello).when(hasNodes),
-		direct(peer.KeyRaft, ours(peer.KeyRaft), onPeers, raftFrame, now, open(proved), (*Handlers).raft).when(hasNodes),
-		direct(peer.KeyForward, ours(peer.KeyForward), onPeers, forwardFrame, later, open(proved), (*Handlers).forward).when(hasNodes),
-		direct(peer.KeyJoin, ours(peer.KeyJoin), onPeers, joinFrame, later, open(proved), (*Handlers).join).when(hasNodes),
-		direct(peer.KeyCommitted, ours(peer.KeyCommitted), onPeers, committedFrame, later, open(proved), (*Handlers).committed).when(hasNodes),
-		direct(peer.KeyReplicate, ours(peer.KeyReplicate), onPeers, replicateFrame, later, open(proved), (*Handlers).replicate).when(hasNodes),
+		direct(peer.KeyRaft, ours(peer.KeyRaft), nodesOnly, raftFrame, now, open(proved), (*Handlers).raft).when(hasNodes),
+		direct(peer.KeyForward, ours(peer.KeyForward), nodesOnly, forwardFrame, later, open(proved), (*Handlers).forward).when(hasNodes),
+		direct(peer.KeyJoin, ours(peer.KeyJoin), nodesOnly, joinFrame, later, open(proved), (*Handlers).join).when(hasNodes),
+		direct(peer.KeyCommitted, ours(peer.KeyCommitted), nodesOnly, committedFrame, later, open(proved), (*Handlers).committed).when(hasNodes),
+		direct(peer.KeyReplicate, ours(peer.KeyReplicate), nodesOnly, replicateFrame, later, open(proved), (*Handlers).replicate).when(hasNodes),
 		relayed(peer.KeyPointers),
-		direct(peer.KeyCatalog, ours(peer.KeyCatalog), onPeers, catalogFrame, later, open(proved),
+		direct(peer.KeyCatalog, ours(peer.KeyCatalog), nodesOnly, catalogFrame, later, open(proved),
 			(*Handlers).catalog).when(hasCatalog),
-		direct(peer.KeyRegistry, ours(peer.KeyRegistry), onPeers, forwardFrame, later, open(proved),
+		direct(peer.KeyRegistry, ours(peer.KeyRegistry), nodesOnly, forwardFrame, later, open(proved),
 			(*Handlers).registry).when(hasRegistry),
 		relayed(peer.KeyLease), relayed(peer.KeySend),
-		direct(peer.KeyShareGroups, ours(peer.KeyShareGroups), onPeers, catalogFrame, later, open(proved),
+		direct(peer.KeyShareGroups, ours(peer.KeyShareGroups), nodesOnly, catalogFrame, later, open(proved),
 			(*Handlers).shareGroups).when(hasShareGroups),
 		relayed(peer.KeyMirror), relayed(peer.KeyTables), relayed(peer.KeySweep), relayed(peer.KeyZones),
 		relayed(peer.KeyRepair), relayed(peer.KeyBackup),
-		direct(peer.KeyPing, ours(peer.KeyPing), onPeers, committedFrame, now, open(proved),
+		direct(peer.KeyPing, ours(peer.KeyPing), nodesOnly, committedFrame, now, open(proved),
 			(*Handlers).ping).when(hasNodes),
 		relayed(peer.KeySwap), relayed(peer.KeyPositions), relayed(peer.KeyInstances),
 	}
@@ -88,7 +88,7 @@ func nodeTable() []row {
 // kafkasNodeTable is the keys that Apache Kafka's nodes use among themselves. They stand in ApiVersions' answers to nodes only.
 func kafkasNodeTable() []row {
 	return []row{
-		api(upTo(0, 1), onPeers, firstFrame, now, open("a node of the cluster, which has proved it"), fetchSnapshot).when(hasMetadata),
+		api(upTo(0, 1), nodesOnly, firstFrame, now, open("a node of the cluster, which has proved it"), fetchSnapshot).when(hasMetadata),
 		fromNodes(upTo(0, 4), brokerRegistration).when(hasNodes),
 		fromNodes(upTo(0, 2), brokerHeartbeat).when(hasNodes),
 		fromNodes(upTo(0, 0), allocateProducerIDs).when(hasNodes),
@@ -136,7 +136,7 @@ func fromNodes[T any, P interface {
 	kmsg.Request
 }, R kmsg.Response](v versions, of func() (id func(P) int32, code func(R) *int16)) row {
 	id, code := of()
-	r := api(v, onPeers, adminFrame, later, open("a node of the cluster, for itself"), func(r *request, req P) kmsg.Response {
+	r := api(v, nodesOnly, adminFrame, later, open("a node of the cluster, for itself"), func(r *request, req P) kmsg.Response {
 		fail := func(err error) kmsg.Response {
 			resp := req.ResponseKind().(R)
 			*code(resp) = r.code(err)

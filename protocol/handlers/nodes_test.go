@@ -536,13 +536,13 @@ func TestMaxPeerFrame(t *testing.T) {
 
 func TestNodeTable(t *testing.T) {
 	for i, r := range nodeTable() {
-		if r.key != peer.Versions()[i].Key || !r.access.declared() || r.scope != onPeers && r.key != peer.KeyHello {
+		if r.key != peer.Versions()[i].Key || !r.access.declared() || r.scope != nodesOnly && r.key != peer.KeyHello {
 			t.Errorf("row %d: %+v", i, r)
 		}
 	}
 	for _, r := range kafkasNodeTable() {
 		hidden := r.key == 59 // Apache Kafka's brokers do not serve it at all
-		if r.scope&^onPeers != 0 || (r.refuse == nil) != hidden || r.max > wire.MaxVersion(r.key) {
+		if r.scope&^nodesOnly != 0 || (r.refuse == nil) != hidden || r.max > wire.MaxVersion(r.key) {
 			t.Errorf("key %d: %+v", r.key, r)
 		}
 	}

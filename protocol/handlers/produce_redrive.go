@@ -9,8 +9,9 @@ import (
 	"ottla/protocol/queueheader"
 )
 
-// checkRedrive lets only those who may redrive a queue use its producer ids. Any other producer could hide a job from
-// the topic's other readers, or make the next redrive take letters for sent.
+// checkRedrive guards the producer ids that are reserved for a redrive, which sends the dead letters of a queue (a
+// share group) back to it. Only a client that may redrive the queue can use them. Any other producer could hide a
+// record from the topic's other readers, or make the next redrive skip dead letters as already sent.
 func (p *produceCall) checkRedrive() error {
 	id := p.batch.Header.ProducerID
 	if !p.batch.Parsed || !id.IsRedrive() {

@@ -120,7 +120,7 @@ func TestNoListenerServesEnvelopes(t *testing.T) {
 func TestListenerScope(t *testing.T) {
 	b := newBroker(t)
 	b.NodeListener = "PLAINTEXT"
-	b.index.row(3).scope = onClients
+	b.index.row(3).scope = onClientListener
 	c := b.dial(t)
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "a", "1"

@@ -22,7 +22,7 @@ func (a *alarm) setBy(timers *purgatory.Purgatory, owner purgatory.Waker, at tim
 	a.stop()
 	a.armed, a.at = true, at
 	timers.Start(&a.waiter, owner, at)
-	a.waiter.Ready(1) // a byte that never comes
+	a.waiter.Arm(1) // a byte that never comes
 }
 
 // watch sets the alarm for the first byte that becomes visible in list after the mark was taken. It
@@ -32,7 +32,7 @@ func (a *alarm) watch(timers *purgatory.Purgatory, owner purgatory.Waker, list *
 	a.armed, a.at = true, time.Time{}
 	timers.Start(&a.waiter, owner, time.Time{})
 	a.waiter.BytesSince(list, since, 1)
-	a.waiter.Ready(1)
+	a.waiter.Arm(1)
 }
 
 func (a *alarm) stop() {

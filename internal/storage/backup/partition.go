@@ -22,7 +22,7 @@ const chainFactor, chainSlack = 4, 16 << 20
 // partition is one leadership in a session.
 type partition struct {
 	assignment
-	leadership *replica.Leadership
+	leadership *replica.LeaderLog
 	log        *log.Log
 	sentEntry  *catalog.Entry // the last one that the coordinator got
 	// currentAt is when the chain began or last had the whole log. It is zero if that was before this session.
@@ -51,7 +51,7 @@ func (p *partition) open(ctx context.Context, replicas *replica.Manager) (err er
 	if ctx.Err() != nil {
 		return errors.New("its leader is still loading its logs")
 	}
-	if p.leadership, err = replicas.Leadership(p.Partition.ID, p.Partition.Partition, p.Epoch); err != nil {
+	if p.leadership, err = replicas.LeaderLog(p.Partition.ID, p.Partition.Partition, p.Epoch); err != nil {
 		return err
 	}
 	if _, err = p.leadership.Offsets(); err != nil {

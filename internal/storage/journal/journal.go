@@ -44,7 +44,7 @@ const (
 // state follows every start and leader change.
 const readyGrace, readyPause = 15 * time.Second, time.Second
 
-// Log is a partition that this broker leads; replica.Leadership implements it.
+// Log is a partition that this broker leads; replica.LeaderLog implements it.
 type Log interface {
 	Offsets() (log.Offsets, error)
 	// Unused returns a lower bound of the high watermark, if Offsets may have to load the log.

@@ -28,7 +28,7 @@ type Writer interface {
 
 // Reader has the methods of replica.Partition, unless noted.
 type Reader interface {
-	// Read is replica.Leadership.Read.
+	// Read is replica.LeaderLog.Read.
 	Read(from protocol.Offset, buf []byte) ([]byte, error)
 	Offsets() log.Offsets
 	OffsetForTimestamp(ms int64, isolation int8) (log.TimestampOffset, error)

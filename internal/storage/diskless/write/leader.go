@@ -194,7 +194,7 @@ func (c *commit) append(refusal error) {
 		}
 	}
 	c.deposed = len(c.awaited) > 0 && !c.stillLeads()
-	c.waiter.Ready(0)
+	c.waiter.Arm(0)
 	c.w.record(func() { c.w.leading.commits = append(c.w.leading.commits, c) })
 }
 

@@ -9,12 +9,12 @@ import (
 	"ottla/protocol"
 )
 
-// Leadership is a partition that this broker leads from one epoch on, in which a coordinator keeps its state
-// (runtime.PartitionLog). Once another broker has led, every method fails for good. The methods are safe for concurrent
-// use, but only one Await may run at a time.
+// LeaderLog is a handle on the log of a partition, for as long as this broker leads it from one epoch on. A
+// coordinator keeps its state through one (runtime.PartitionLog). Once another broker has led, every method fails
+// for good. The methods are safe for concurrent use, but only one Await may run at a time.
 //
 // Errors: NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, KAFKA_STORAGE_ERROR.
-type Leadership struct {
+type LeaderLog struct {
 	partition *Partition
 	epoch     protocol.LeaderEpoch
 
@@ -22,20 +22,20 @@ type Leadership struct {
 	wake   func()
 }
 
-// Leadership returns a partition in an epoch in which this broker leads it. It takes no lock, and does not load the
+// LeaderLog returns a partition in an epoch in which this broker leads it. It takes no lock, and does not load the
 // log.
 //
 // Errors: UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER if this broker has no replica.
-func (m *Manager) Leadership(id protocol.TopicID, partition int32, epoch protocol.LeaderEpoch) (*Leadership, error) {
+func (m *Manager) LeaderLog(id protocol.TopicID, partition int32, epoch protocol.LeaderEpoch) (*LeaderLog, error) {
 	p := m.table.partition(id, partition)
 	if p == nil {
 		return nil, m.missing(id, partition)
 	}
-	return &Leadership{partition: p, epoch: epoch}, nil
+	return &LeaderLog{partition: p, epoch: epoch}, nil
 }
 
 // FirstEpoch returns the leadership's first epoch, or l's own if the leadership is over.
-func (l *Leadership) FirstEpoch() protocol.LeaderEpoch {
+func (l *LeaderLog) FirstEpoch() protocol.LeaderEpoch {
 	p := l.partition
 	if now := p.currentEpoch(); p.leadsSince(l.epoch, now) {
 		return min(l.epoch, protocol.LeaderEpoch(p.firstEpoch.Load()))
@@ -44,7 +44,7 @@ func (l *Leadership) FirstEpoch() protocol.LeaderEpoch {
 }
 
 // now returns the leadership's present epoch.
-func (l *Leadership) now() (protocol.LeaderEpoch, error) {
+func (l *LeaderLog) now() (protocol.LeaderEpoch, error) {
 	epoch, err := l.partition.leads(protocol.NoLeaderEpoch)
 	if !l.partition.leadsSince(l.epoch, epoch) {
 		return l.partition.leads(l.epoch)
@@ -55,8 +55,8 @@ func (l *Leadership) now() (protocol.LeaderEpoch, error) {
 // Append appends one of the broker's own batches with acks=all, and returns its offset. It waits neither for the flush
 // nor for the followers. The caller calls log.Store.RunFlush when it has nothing more to append.
 //
-// Errors: those of a Leadership and of Partition.Append.
-func (l *Leadership) Append(records []byte, guard log.Guard) (base protocol.Offset, err error) {
+// Errors: those of a LeaderLog and of Partition.Append.
+func (l *LeaderLog) Append(records []byte, guard log.Guard) (base protocol.Offset, err error) {
 	epoch, err := l.now()
 	if err != nil {
 		return protocol.NoOffset, err
@@ -70,7 +70,7 @@ func (l *Leadership) Append(records []byte, guard log.Guard) (base protocol.Offs
 }
 
 // StartVerification is Partition.StartVerification for a coordinator's records.
-func (l *Leadership) StartVerification(id protocol.ProducerID, epoch protocol.ProducerEpoch) (log.Guard, error) {
+func (l *LeaderLog) StartVerification(id protocol.ProducerID, epoch protocol.ProducerEpoch) (log.Guard, error) {
 	if _, err := l.now(); err != nil {
 		return 0, err
 	}
@@ -79,7 +79,7 @@ func (l *Leadership) StartVerification(id protocol.ProducerID, epoch protocol.Pr
 }
 
 // EndTransaction is Append for a marker. It also has the errors of Partition.EndTransaction.
-func (l *Leadership) EndTransaction(e log.TransactionEnd) (base protocol.Offset, err error) {
+func (l *LeaderLog) EndTransaction(e log.TransactionEnd) (base protocol.Offset, err error) {
 	epoch, err := l.now()
 	if err != nil {
 		return protocol.NoOffset, err
@@ -95,14 +95,14 @@ func (l *Leadership) EndTransaction(e log.TransactionEnd) (base protocol.Offset,
 // holds from on, up to the log's end, which may be above the high watermark. A batch larger than buf
 // comes alone, in new memory. An empty result means that the log has no record from there on.
 //
-// Errors: those of a Leadership; OFFSET_OUT_OF_RANGE outside the log. A corrupt batch is
+// Errors: those of a LeaderLog; OFFSET_OUT_OF_RANGE outside the log. A corrupt batch is
 // KAFKA_STORAGE_ERROR, and starts the repair of the replica. Below the local start offset, and at
 // a pointer: a *log.PendingError, or another error of tiered storage.
-func (l *Leadership) Read(from protocol.Offset, buf []byte) ([]byte, error) {
+func (l *LeaderLog) Read(from protocol.Offset, buf []byte) ([]byte, error) {
 	return l.read(log.ReadOptions{From: from}, buf)
 }
 
-func (l *Leadership) read(o log.ReadOptions, buf []byte) ([]byte, error) {
+func (l *LeaderLog) read(o log.ReadOptions, buf []byte) ([]byte, error) {
 	p := l.partition
 	if _, err := l.now(); err != nil {
 		return nil, err
@@ -115,8 +115,8 @@ func (l *Leadership) read(o log.ReadOptions, buf []byte) ([]byte, error) {
 	return found.AppendBatches(buf[:0])
 }
 
-// Offsets tells where the partition stands. Errors: those of a Leadership.
-func (l *Leadership) Offsets() (log.Offsets, error) {
+// Offsets tells where the partition stands. Errors: those of a LeaderLog.
+func (l *LeaderLog) Offsets() (log.Offsets, error) {
 	if _, err := l.now(); err != nil {
 		return log.Offsets{}, err
 	}
@@ -125,10 +125,10 @@ func (l *Leadership) Offsets() (log.Offsets, error) {
 
 // Await calls wake once, when the high watermark has reached at or the leadership has failed. It may do so from any
 // goroutine, and before it returns.
-func (l *Leadership) Await(at protocol.Offset, wake func()) {
+func (l *LeaderLog) Await(at protocol.Offset, wake func()) {
 	l.waiter.Finish() // the previous wait, if there was one
 	l.wake = wake
-	l.partition.manager.waits.Start(&l.waiter, (*leadershipWaker)(l), time.Time{})
+	l.partition.manager.waits.Start(&l.waiter, (*leaderLogWaker)(l), time.Time{})
 	l.waiter.Offset(l.partition.Waiters(), at)
 	// The end of a leadership fails only the waits that are registered by then.
 	if !l.partition.leadsSince(l.epoch, l.partition.currentEpoch()) {
@@ -136,10 +136,10 @@ func (l *Leadership) Await(at protocol.Offset, wake func()) {
 		wake()
 		return
 	}
-	l.waiter.Ready(0)
+	l.waiter.Arm(0)
 }
 
-// leadershipWaker is the Leadership as the purgatory sees it. The next wait may begin during its call.
-type leadershipWaker Leadership
+// leaderLogWaker is the LeaderLog as the purgatory sees it. The next wait may begin during its call.
+type leaderLogWaker LeaderLog
 
-func (w *leadershipWaker) Wake() { w.wake() }
+func (w *leaderLogWaker) Wake() { w.wake() }

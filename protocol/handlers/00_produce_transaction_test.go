@@ -12,14 +12,14 @@ import (
 	"ottla/protocol"
 )
 
-// enlister is the way to coordinators that say err of every second partition.
-type enlister struct {
+// fakeVerifier is the way to coordinators that say err of every second partition.
+type fakeVerifier struct {
 	Transactions
 	err   error
-	asked []Enlistment
+	asked []Verification
 }
 
-func (e *enlister) Enlist(what Enlistment, done func([]error)) {
+func (e *fakeVerifier) AddOrVerify(what Verification, done func([]error)) {
 	with(func() { e.asked = append(e.asked, what) })
 	errs := make([]error, len(what.Partitions))
 	for i := range errs {
@@ -30,7 +30,7 @@ func (e *enlister) Enlist(what Enlistment, done func([]error)) {
 	go done(errs)
 }
 
-func (e *enlister) told() (all []Enlistment) {
+func (e *fakeVerifier) told() (all []Verification) {
 	with(func() { all = e.asked })
 	return all
 }
@@ -44,10 +44,10 @@ func inTransaction(id protocol.ProducerID) []byte {
 }
 
 // Of a request's partitions the coordinator is asked about those whose transaction is not known, once; its answers are each partition's own.
-func TestProduceEnlists(t *testing.T) {
+func TestProduceAddsOrVerifiesPartitions(t *testing.T) {
 	id := "tx"
 	for _, v := range []int16{9, 11, 12, 13} {
-		e := &enlister{err: kerr.TransactionAbortable}
+		e := &fakeVerifier{err: kerr.TransactionAbortable}
 		b := newBroker(t)
 		b.Transactions = e
 		b.p1.guard = 8
@@ -57,7 +57,7 @@ func TestProduceEnlists(t *testing.T) {
 		addProduce(req, "t", 1, inTransaction(7))
 		addProduce(req, "t", 2, inTransaction(7)) // led by nobody here
 		resp := ask[*kmsg.ProduceResponse](c, v, req)
-		want := []Enlistment{{TransactionalID: "tx", ProducerID: 7, ProducerEpoch: 3, Add: v >= 12, Partitions: []protocol.TopicPartition{{Topic: "t", Partition: 0}, {Topic: "t", Partition: 1}}}}
+		want := []Verification{{TransactionalID: "tx", ProducerID: 7, ProducerEpoch: 3, Add: v >= 12, Partitions: []protocol.TopicPartition{{Topic: "t", Partition: 0}, {Topic: "t", Partition: 1}}}}
 		if got := e.told(); !reflect.DeepEqual(got, want) {
 			t.Errorf("v%d: asked %+v, want %+v", v, got, want)
 		}
@@ -83,7 +83,7 @@ func TestAPartitionThatIsLedMeanwhile(t *testing.T) {
 	b := newBroker(t)
 	late := protocol.TopicIDPartition{ID: idOf("t"), Partition: 1}
 	delete(b.partitions.led, late)
-	b.Transactions = leadsMeanwhile{&enlister{}, func() { b.partitions.led[late] = b.p1 }}
+	b.Transactions = leadsMeanwhile{&fakeVerifier{}, func() { b.partitions.led[late] = b.p1 }}
 	req := produceRequest(12, 1, "t", 0, inTransaction(7))
 	req.TransactionID = &id
 	addProduce(req, "t", 1, inTransaction(7))
@@ -99,12 +99,12 @@ type leadsMeanwhile struct {
 	happens func()
 }
 
-func (l leadsMeanwhile) Enlist(e Enlistment, done func([]error)) {
+func (l leadsMeanwhile) AddOrVerify(e Verification, done func([]error)) {
 	l.happens()
-	l.Transactions.Enlist(e, done)
+	l.Transactions.AddOrVerify(e, done)
 }
 
-func TestProduceEnlistsNothing(t *testing.T) {
+func TestProduceAddsAndVerifiesNothing(t *testing.T) {
 	id := "tx"
 	for name, c := range map[string]struct {
 		prepare func(*broker)
@@ -120,7 +120,7 @@ func TestProduceEnlistsNothing(t *testing.T) {
 		"without coordinators": {func(b *broker) { b.Transactions = nil }, 7, 11, 0, kerr.InvalidTxnState},
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := &enlister{}
+			e := &fakeVerifier{}
 			b := newBroker(t)
 			b.Transactions = e
 			c.prepare(b)

@@ -12,8 +12,8 @@ import (
 
 // History returns a lower bound of the tiered end, and the log's leader epochs.
 //
-// Errors: those of a Leadership, and one while the replica has heard of no tiered end since it started.
-func (l *Leadership) History() (tiered protocol.Offset, epochs []checkpoint.Epoch, err error) {
+// Errors: those of a LeaderLog, and one while the replica has heard of no tiered end since it started.
+func (l *LeaderLog) History() (tiered protocol.Offset, epochs []checkpoint.Epoch, err error) {
 	p := l.partition
 	announced := p.announcement() != nil
 	tiered, epochs = p.log.TierState().End, p.log.LeaderEpochs()
@@ -24,10 +24,10 @@ func (l *Leadership) History() (tiered protocol.Offset, epochs []checkpoint.Epoc
 }
 
 // PointerEnd is log.Log.PointerEnd. It works whether or not the replica leads.
-func (l *Leadership) PointerEnd() (protocol.Offset, error) { return l.partition.log.PointerEnd() }
+func (l *LeaderLog) PointerEnd() (protocol.Offset, error) { return l.partition.log.PointerEnd() }
 
 // ReadUnresolved is Read for the local log below limit, and returns pointer batches as they are stored.
-func (l *Leadership) ReadUnresolved(from, limit protocol.Offset, buf []byte) (batches []byte, err error) {
+func (l *LeaderLog) ReadUnresolved(from, limit protocol.Offset, buf []byte) (batches []byte, err error) {
 	var found log.ReadResult
 	o := log.ReadOptions{From: from, MaxBytes: cap(buf), AtLeastOne: true, Checked: true, Unresolved: true}
 	if err = l.partition.log.Fetch(o, limit, &found); err == nil && found.Range.Source != nil {

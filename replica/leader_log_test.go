@@ -20,11 +20,11 @@ import (
 	"ottla/protocol"
 )
 
-var _ runtime.PartitionLog = (*Leadership)(nil)
+var _ runtime.PartitionLog = (*LeaderLog)(nil)
 
-func (b *broker) leadership(t testing.TB, name string, epoch protocol.LeaderEpoch) *Leadership {
+func (b *broker) leadership(t testing.TB, name string, epoch protocol.LeaderEpoch) *LeaderLog {
 	t.Helper()
-	l, err := b.Leadership(topicID(name), 0, epoch)
+	l, err := b.LeaderLog(topicID(name), 0, epoch)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +161,7 @@ func TestALeadershipNeedsEnoughReplicas(t *testing.T) {
 		if _, err := b.leadership(t, "coordinated", 0).Append(records(1), 0); !errors.Is(err, kerr.NotEnoughReplicas) {
 			t.Errorf("append with one of two replicas: %v", err)
 		}
-		if _, err := b.Leadership(topicID("unknown"), 0, 0); !errors.Is(err, kerr.UnknownTopicID) {
+		if _, err := b.LeaderLog(topicID("unknown"), 0, 0); !errors.Is(err, kerr.UnknownTopicID) {
 			t.Errorf("an unknown topic: %v", err)
 		}
 	})
