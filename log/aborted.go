@@ -326,7 +326,7 @@ func (x txnIndexes) truncateForReplay(
 		if err != nil || begin == from {
 			return from, err
 		}
-		if from, err = (snapshotFiles{x.log}).stateBefore(snapshots, segs, begin, state); err != nil {
+		if from, err = snapshotFiles(x).stateBefore(snapshots, segs, begin, state); err != nil {
 			return 0, err
 		}
 	}

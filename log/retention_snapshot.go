@@ -42,7 +42,7 @@ func (r retention) prepareSnapshot(old []*segment.Segment) bool {
 // queueSnapshotAfter leaves the snapshot that follows old, the oldest segments, for the next flush, unless it is known
 // to be durable or pending. It rebuilds one that is corrupt, or missing after a crash that followed the roll.
 func (r retention) queueSnapshotAfter(old []*segment.Segment) error {
-	l, files := r.log, snapshotFiles{r.log}
+	l, files := r.log, snapshotFiles(r)
 	l.lockIO()
 	defer l.unlockIO()
 	segs, n := *l.segments.Load(), len(old)
