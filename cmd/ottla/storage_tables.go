@@ -179,7 +179,13 @@ func (g *tableGuard) check(c *cobra.Command, cl *kgo.Client, topics ...string) (
 	if g.modes, err = storageadmin.TableModes(c.Context(), cl, topics...); g.force {
 		return nil // without the modes only a remark is missing
 	}
-	return err
+	if len(g.modes) == 0 {
+		return err
+	}
+	if err := storageadmin.CheckBrokersSaveTables(c.Context(), cl); err != nil {
+		return fmt.Errorf("nothing was deleted: %w, or add --force to give those records up", err)
+	}
+	return nil
 }
 
 // remark follows a deletion.

@@ -204,6 +204,15 @@ func TestADeletionCommitsTheTableBeforeTheUpgradeIsFinalized(t *testing.T) {
 	})
 }
 
+func TestTheCLIDoesNotRefuseUpgradedBrokersBeforeTheFinalization(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := prepareTableRig(t, 1, commitInterval, noCommits)
+		formatAtLevel(t, r.disk, "/data0", record.LevelOfTables)
+		r.startVoters()
+		r.check(storageadmin.CheckBrokersSaveTables(t.Context(), r.all.client(t)))
+	})
+}
+
 func TestOneRequestWithoutATimeoutDeletesManyTopicsBesideOneThatIsHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newTableRig(t, 3, commitInterval, noCommits)

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/record"
 	"ottla/internal/admin"
 	"ottla/internal/base/tagged"
 	"ottla/internal/meta/trash"
@@ -32,6 +34,33 @@ func TableModes(ctx context.Context, cl *kgo.Client, topics ...string) (map[stri
 		}
 	}
 	return modes, nil
+}
+
+// CheckBrokersSaveTables refuses a cluster with a broker that would delete records without waiting for their table.
+func CheckBrokersSaveTables(ctx context.Context, cl *kgo.Client) error {
+	features, err := admin.DescribeFeatures(ctx, cl)
+	allWait := func(f admin.Feature) bool { return f.Name == record.Feature && f.Level >= record.LevelOfCustody }
+	if err != nil || slices.ContainsFunc(features, allWait) {
+		return err
+	}
+	described, err := admin.DescribeEndpoints(ctx, cl, admin.BrokerEndpoints)
+	if err != nil {
+		return err
+	}
+	for _, b := range described.Brokers {
+		if b.IsFenced {
+			continue
+		}
+		isOld, err := admin.PredatesLevel(ctx, cl.Broker(int(b.NodeID)), record.LevelOfCustody)
+		if err != nil {
+			return err
+		}
+		if isOld {
+			return errors.New("a broker runs ottla 0.3 or earlier, which deletes records that their Iceberg table " +
+				"lacks; upgrade all brokers")
+		}
+	}
+	return nil
 }
 
 // deleteTimeout includes the wait for the topics' tables.
