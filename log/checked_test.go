@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -191,6 +192,30 @@ func TestConsumerReadsAnIntactLogFromAnyOffsetThatWasLookedUp(t *testing.T) {
 			got, err := readAsConsumer(l, from, end, mib)
 			if err != nil || len(got) == 0 || got[len(got)-1].NextOffset() != end || l.Corruption() != nil {
 				t.Fatalf("%s: a read from %d returns %v, %v", layout, from, got, err)
+			}
+		}
+	}
+}
+
+func TestConsumersReadReportsABadSectorThatFailsOnce(t *testing.T) {
+	for layout, f := range flipLayouts(t) {
+		end := f.batches[len(f.batches)-1].header.NextOffset()
+		config := f.config
+		config.Compact = false
+		for nth, struck := 1, true; struck; nth++ {
+			disk := vfs.NewFaulty(f.mem.CrashClone(nil, 1))
+			l := openLog(t, openStore(t, disk), config, NopObserver{})
+			_, err := readAsConsumer(l, 0, end, 1)
+			f.must(err)
+			struck = false
+			disk.Set(vfs.Rule{Ops: vfs.OpRead, Glob: "*.log", Nth: nth, Err: syscall.EIO, Before: func() { struck = true }})
+			_, err = readAsConsumer(l, 0, end, 1)
+			disk.Set()
+			if struck && err == nil && l.Corruption() == nil && l.Err() == nil {
+				t.Errorf("%s: read %d has failed, and nothing reports it", layout, nth)
+			}
+			if nth == 1 && !struck {
+				t.Fatalf("%s: the consumer reads no file", layout)
 			}
 		}
 	}

@@ -3,7 +3,9 @@ package log
 // This file keeps corrupt batches from consumers. librdkafka checks no CRC by default, and would return changed records.
 
 import (
+	"errors"
 	"slices"
+	"syscall"
 
 	"ottla/log/segment"
 	"ottla/protocol"
@@ -51,8 +53,8 @@ func (q *logReader) omitRedriven(out *ReadResult) error {
 	return nil
 }
 
-// isIntact is the quick check for a read that begins where an append or another read has ended. It reports nothing,
-// because it also fails if q.from lies inside a batch, or at a batch for one queue.
+// isIntact is the quick check for a read that begins where an append or another read has ended. It reports only a
+// bad sector, because it also fails if q.from lies inside a batch, or at a batch for one queue.
 func (q *logReader) isIntact(r *Range) bool {
 	if known, ok := q.log.recent.find(q.segment, q.from); !ok || known != r.Position {
 		return false
@@ -63,6 +65,9 @@ func (q *logReader) isIntact(r *Range) bool {
 	c.Start(q.segment, r.Source, start, r.Position+int64(r.Size), q.limits(false))
 	for {
 		if more, err := c.Next(); !more {
+			if errors.Is(err, syscall.EIO) { // the full check's read may succeed, and hide a failing disk
+				q.log.corruption.unreadable(err)
+			}
 			return err == nil
 		} else if c.Header.ProducerID.IsForOneQueue() {
 			return false
