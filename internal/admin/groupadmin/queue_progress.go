@@ -183,6 +183,10 @@ func (s *letterSpan) change(ctx context.Context, cl *kgo.Client, q sharestatus.Q
 	}
 	q.Finish, q.ListFinished = cmp.Or(q.Finish, &s.consumed), true
 	status, err := s.ask(ctx, cl, q)
+	if err == nil && status.Finished == nil { // without the marks, the next redrive would send the letters again
+		return status, fmt.Errorf("the leader of %s has not marked the dead letters: the redrive's group was deleted "+
+			"meanwhile, or the broker runs a release before 1.0", s.name())
+	}
 	if err == nil {
 		s.marked = true
 		s.update(status)
