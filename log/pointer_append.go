@@ -102,5 +102,5 @@ func (p pointers) admit(origin Origin, oldest batch.StorageEpoch) error {
 
 // foreign is the error for a pointer that this cluster has not made. It could lead to any topic's records.
 func (p pointers) foreign() error {
-	return protocol.Errorf(kerr.InvalidRecord, "a batch for %s sets an attribute that is reserved for pointers", p.log.tp)
+	return protocol.InvalidRecordf("a batch for %s sets an attribute that is reserved for pointers", p.log.tp)
 }

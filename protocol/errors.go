@@ -24,6 +24,21 @@ func Errorf(kind *kerr.Error, format string, args ...any) error {
 	return &wireError{kind: kind, text: fmt.Sprintf(format, args...)}
 }
 
+// RuleError refuses records. Only the client gets Err, which may quote a record. Rule never does, so it may be logged.
+type RuleError struct {
+	Rule string
+	Err  error
+}
+
+func (e *RuleError) Error() string { return e.Err.Error() }
+func (e *RuleError) Unwrap() error { return e.Err }
+
+// InvalidRecordf returns an INVALID_RECORD error whose whole text may be logged. It must not quote a record.
+func InvalidRecordf(format string, args ...any) error {
+	rule := fmt.Sprintf(format, args...)
+	return &RuleError{rule, &wireError{kerr.InvalidRecord, rule}}
+}
+
 // ErrorCode is the wire code of err: 0 for nil, UNKNOWN_SERVER_ERROR (-1) for an error that is not one of the wire's.
 func ErrorCode(err error) int16 {
 	if err == nil {

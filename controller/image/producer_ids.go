@@ -7,8 +7,6 @@ package image
 import (
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"ottla/controller/record"
 	"ottla/protocol"
 )
@@ -46,6 +44,6 @@ func (i *Image) CheckProducerID(topic protocol.TopicID, id protocol.ProducerID) 
 	if t == nil || !t.FromMirror || !i.ProducerIDRetired(id) {
 		return nil
 	}
-	return protocol.Errorf(kerr.InvalidRecord, "Topic %s was copied from another cluster, where the producer id %d "+
+	return protocol.InvalidRecordf("Topic %s was copied from another cluster, where the producer id %d "+
 		"may belong to another producer. Restart this producer, so that it gets a new id.", t.Name, id)
 }

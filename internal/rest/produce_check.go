@@ -114,7 +114,8 @@ func (t *topicRules) refusal(record *kafka.Record) error {
 		err = validate(nil)
 	}
 	if rejected, ok := errors.AsType[*batch.RecordErrors](err); ok {
-		return protocol.Errorf(kerr.InvalidRecord, "%s", rejected.Records[0].Message)
+		rejected.Err = protocol.Errorf(kerr.InvalidRecord, "%s", rejected.Records[0].Message)
+		return rejected.RuleError
 	}
 	return err
 }

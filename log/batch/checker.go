@@ -1,9 +1,10 @@
 package batch
 
 import (
+	"ottla/protocol"
+
 	"encoding/binary"
 	"errors"
-	"fmt"
 )
 
 // Checker judges the content of records while Validate reads them, so that a batch is decompressed only once.
@@ -20,7 +21,8 @@ var ErrUndecided = errors.New("the records cannot be checked yet")
 // maxChecked bounds a compressed record that a Checker is to see, because it has to be in memory in one piece.
 const maxChecked = 16 << 20
 
-var errTooLongToCheck = fmt.Errorf("the record decompresses to more than %d bytes, and cannot be checked", maxChecked)
+var errTooLongToCheck = protocol.InvalidRecordf(
+	"the record decompresses to more than %d bytes, and cannot be checked", maxChecked)
 
 // checkSkimmed shows a Checker records that skim has accepted.
 func checkSkimmed(b []byte, c Checker) error {

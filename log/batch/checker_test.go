@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"testing"
 
+	"ottla/protocol"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -71,5 +73,20 @@ func TestAWrongCRCWinsOverAChecker(t *testing.T) {
 	err := acceptChecked(raw, func(_, _ []byte, _ Headers) error { return errors.New("refused") })
 	if !errors.Is(err, kerr.CorruptMessage) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestTheRuleOfARefusalLeavesOutWhatACheckerQuotes(t *testing.T) {
+	b := NewBuilder()
+	b.Add(1, nil, []byte("private"))
+	raw, quote := b.Build(nil), errors.New("private is wrong")
+	for reason, want := range map[error]string{
+		quote: "the record fails its check",
+		&protocol.RuleError{Rule: "a rule: with a colon", Err: quote}: "a rule: with a colon",
+	} {
+		err := acceptChecked(raw, func(_, _ []byte, _ Headers) error { return reason })
+		if got, ok := errors.AsType[*protocol.RuleError](err); !ok || got.Rule != want {
+			t.Errorf("%v: got %+v", reason, got)
+		}
 	}
 }

@@ -56,7 +56,7 @@ func Single(records []byte, h *Header) ([]byte, error) {
 		return nil, err
 	}
 	if size == 0 {
-		return nil, protocol.Errorf(kerr.InvalidRecord, "produce requests must have at least one whole record batch per partition")
+		return nil, protocol.InvalidRecordf("produce requests must have at least one whole record batch per partition")
 	}
 	b := records[:size:size]
 	if err := parseFrame(b, h); err != nil {
@@ -67,7 +67,7 @@ func Single(records []byte, h *Header) ([]byte, error) {
 		return nil, err
 	}
 	if another > 0 {
-		return nil, protocol.Errorf(kerr.InvalidRecord, "produce requests must have exactly one record batch per partition")
+		return nil, protocol.InvalidRecordf("produce requests must have exactly one record batch per partition")
 	}
 	return b, nil
 }
@@ -95,28 +95,30 @@ func wholeBatch(b []byte) (int, error) {
 
 // checkClient is what a header must be for a client to have sent it, beyond check (LogValidator.validateBatch).
 func (h *Header) checkClient() error {
-	invalid := kerr.InvalidRecord
 	switch {
 	case h.Attributes.Pointer(): // a forged one would read another topic
-		return protocol.Errorf(invalid, "batch sets unknown attribute bits: %#x", uint16(h.Attributes))
+		return protocol.InvalidRecordf("batch sets unknown attribute bits: %#x", uint16(h.Attributes))
 	case h.BaseOffset != 0:
-		return protocol.Errorf(invalid, "the base offset of the record batch should be 0, but it is %d", h.BaseOffset)
+		return protocol.InvalidRecordf("the base offset of the record batch should be 0, but it is %d", h.BaseOffset)
 	case h.Count == 0:
-		return protocol.Errorf(invalid, "invalid reported count for record batch: 0")
+		return protocol.InvalidRecordf("invalid reported count for record batch: 0")
 	case int64(h.Count) != int64(h.LastOffsetDelta)+1:
-		return protocol.Errorf(invalid, "inconsistent batch offset range [%d, %d] and count of records %d", h.BaseOffset, h.LastOffset(), h.Count)
+		return protocol.InvalidRecordf("inconsistent batch offset range [%d, %d] and count of records %d",
+			h.BaseOffset, h.LastOffset(), h.Count)
 	case h.Attributes.Control():
-		return protocol.Errorf(invalid, "clients are not allowed to write control records")
+		return protocol.InvalidRecordf("clients are not allowed to write control records")
 	case h.Attributes.DeleteHorizon():
-		return protocol.Errorf(invalid, "clients are not allowed to set a delete horizon")
+		return protocol.InvalidRecordf("clients are not allowed to set a delete horizon")
 	case h.ProducerID < protocol.NoProducerID:
-		return protocol.Errorf(invalid, "invalid producer id %d", h.ProducerID)
+		return protocol.InvalidRecordf("invalid producer id %d", h.ProducerID)
 	case h.HasProducer() && h.BaseSequence < 0:
-		return protocol.Errorf(invalid, "invalid sequence number %d in record batch with producer id %d", h.BaseSequence, h.ProducerID)
+		return protocol.InvalidRecordf("invalid sequence number %d in record batch with producer id %d",
+			h.BaseSequence, h.ProducerID)
 	case h.HasProducer() && h.ProducerEpoch < 0:
-		return protocol.Errorf(invalid, "invalid producer epoch %d in record batch with producer id %d", h.ProducerEpoch, h.ProducerID)
+		return protocol.InvalidRecordf("invalid producer epoch %d in record batch with producer id %d",
+			h.ProducerEpoch, h.ProducerID)
 	case h.Attributes.Transactional() && !h.HasProducer():
-		return protocol.Errorf(invalid, "transactional record batch without a producer id")
+		return protocol.InvalidRecordf("transactional record batch without a producer id")
 	}
 	return nil
 }

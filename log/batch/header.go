@@ -121,7 +121,8 @@ func parseFrame(b []byte, h *Header) error {
 		return protocol.Errorf(kerr.CorruptMessage, "batch of %d bytes is smaller than a header", len(b))
 	}
 	if magic := int8(b[magicAt]); magic == 0 || magic == 1 {
-		return protocol.Errorf(kerr.InvalidRecord, "message format %d is not supported, only record batches of version 2 are", magic)
+		return protocol.InvalidRecordf("message format %d is not supported, only record batches of version 2 are",
+			magic)
 	} else if magic != magicV2 {
 		return protocol.Errorf(kerr.CorruptMessage, "invalid magic %d in batch", magic)
 	}
@@ -174,15 +175,16 @@ func (h *Header) encode(b []byte) {
 func (h *Header) check() error {
 	switch {
 	case h.BaseOffset < 0 || h.BaseOffset > math.MaxInt64-math.MaxInt32:
-		return protocol.Errorf(kerr.InvalidRecord, "base offset %d is out of range", h.BaseOffset)
+		return protocol.InvalidRecordf("base offset %d is out of range", h.BaseOffset)
 	case h.LastOffsetDelta < 0:
-		return protocol.Errorf(kerr.InvalidRecord, "batch has an invalid offset range: last offset delta %d", h.LastOffsetDelta)
+		return protocol.InvalidRecordf("batch has an invalid offset range: last offset delta %d", h.LastOffsetDelta)
 	case h.Count < 0 || int64(h.Count) > int64(h.LastOffsetDelta)+1:
-		return protocol.Errorf(kerr.InvalidRecord, "batch declares %d records in an offset range of %d", h.Count, int64(h.LastOffsetDelta)+1)
+		return protocol.InvalidRecordf("batch declares %d records in an offset range of %d",
+			h.Count, int64(h.LastOffsetDelta)+1)
 	case h.Count > 0 && h.Length == HeaderSize-Overhead:
-		return protocol.Errorf(kerr.InvalidRecord, "batch declares %d records and holds none", h.Count)
+		return protocol.InvalidRecordf("batch declares %d records and holds none", h.Count)
 	case h.Attributes&unusedBits != 0, h.Attributes.Pointer() && (h.Size() != PointerSize || h.Attributes.Control()):
-		return protocol.Errorf(kerr.InvalidRecord, "batch sets unknown attribute bits: %#x", uint16(h.Attributes))
+		return protocol.InvalidRecordf("batch sets unknown attribute bits: %#x", uint16(h.Attributes))
 	case h.Attributes.Codec() > Zstd:
 		return protocol.Errorf(kerr.UnsupportedCompressionType, "unknown compression type id: %d", h.Attributes.Codec())
 	}

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"sync"
@@ -24,7 +25,8 @@ func errTooLarge(limit int) error {
 
 // errInflate says that the records are not what their codec writes: INVALID_RECORD.
 func errInflate(c Codec, err error) error {
-	return protocol.Errorf(kerr.InvalidRecord, "records do not decompress as %s: %v", c, err)
+	rule := fmt.Sprintf("records do not decompress as %s", c)
+	return &protocol.RuleError{Rule: rule, Err: protocol.Errorf(kerr.InvalidRecord, "%s: %v", rule, err)}
 }
 
 // origin says where compressed records come from, which decides how strictly they are read.

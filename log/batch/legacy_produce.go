@@ -27,10 +27,10 @@ func FromMessages(data []byte) ([]byte, error) {
 	}
 	compressed := first.attributes.Codec() != None
 	if compressed && len(rest) > 0 {
-		return nil, protocol.Errorf(kerr.InvalidRecord, "a compressed message must be the only one for its partition")
+		return nil, protocol.InvalidRecordf("a compressed message must be the only one for its partition")
 	}
 	if first.attributes.Codec() == Zstd {
-		return nil, protocol.Errorf(kerr.InvalidRecord, "messages of format 0 or 1 cannot be compressed with zstd")
+		return nil, protocol.InvalidRecordf("messages of format 0 or 1 cannot be compressed with zstd")
 	}
 	join := func(limit int) ([]byte, error) {
 		switch {
@@ -58,7 +58,7 @@ func joinWrapped(wrapper *message, limit int) ([]byte, error) {
 	}
 	*buf = inner
 	if len(inner) == 0 {
-		return nil, protocol.Errorf(kerr.InvalidRecord, "a compressed message has no messages in it")
+		return nil, protocol.InvalidRecordf("a compressed message has no messages in it")
 	}
 	return joinMessages(inner, wrapper)
 }
@@ -72,7 +72,7 @@ func joinMessages(messages []byte, outer *message) ([]byte, error) {
 			return nil, err
 		}
 		if m.magic != outer.magic || m.attributes.Codec() != None {
-			return nil, protocol.Errorf(kerr.InvalidRecord,
+			return nil, protocol.InvalidRecordf(
 				"message %d is compressed, or of another format than the others", offset)
 		}
 		if err := records.add(offset, m.timestamp, m.key, m.value); err != nil {

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"ottla/protocol"
 )
 
@@ -100,7 +98,7 @@ func OriginalHeader(b []byte, h *Header) error {
 func parseResolved(b []byte, h *Header) error {
 	err := ParseHeader(b, h)
 	if err == nil && h.Attributes.Pointer() {
-		return protocol.Errorf(kerr.InvalidRecord, "the batch at offset %d is a pointer to a shared object", h.BaseOffset)
+		return protocol.InvalidRecordf("the batch at offset %d is a pointer to a shared object", h.BaseOffset)
 	}
 	return err
 }

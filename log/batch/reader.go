@@ -68,7 +68,7 @@ func (r *Reader) Header() *Header { return &r.h }
 func (r *Reader) Next(rec *Record) (bool, error) {
 	if r.seen == r.h.Count {
 		if len(r.rest) > 0 {
-			return false, protocol.Errorf(kerr.InvalidRecord,
+			return false, protocol.InvalidRecordf(
 				"%d bytes remain after the %d records that the batch declares", len(r.rest), r.h.Count)
 		}
 		return false, nil
@@ -78,7 +78,8 @@ func (r *Reader) Next(rec *Record) (bool, error) {
 		return false, err
 	}
 	if rec.offsetDelta <= r.delta || rec.offsetDelta > r.h.LastOffsetDelta {
-		return false, protocol.Errorf(kerr.InvalidRecord, "record %d has offset delta %d after %d in a batch that ends at %d", r.seen, rec.offsetDelta, r.delta, r.h.LastOffsetDelta)
+		return false, protocol.InvalidRecordf("record %d has offset delta %d after %d in a batch that ends at %d",
+			r.seen, rec.offsetDelta, r.delta, r.h.LastOffsetDelta)
 	}
 	r.rest, r.delta = r.rest[n:], rec.offsetDelta
 	r.seen++

@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"iter"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"ottla/protocol"
 )
 
@@ -155,14 +153,14 @@ func parseHeaders(b []byte) (Headers, error) {
 		b = b[n:]
 	}
 	if len(b) > 0 {
-		return Headers{}, protocol.Errorf(kerr.InvalidRecord, "invalid record: %d bytes remain after its headers",
+		return Headers{}, protocol.InvalidRecordf("invalid record: %d bytes remain after its headers",
 			len(b))
 	}
 	return h, nil
 }
 
 func invalidRecord(field string, left int) error {
-	return protocol.Errorf(kerr.InvalidRecord, "invalid record: %s is malformed or exceeds the %d bytes that are left", field, left)
+	return protocol.InvalidRecordf("invalid record: %s is malformed or exceeds the %d bytes that are left", field, left)
 }
 
 // appendRecord is the inverse of parseRecord.

@@ -1,6 +1,8 @@
 package batch
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,20 +16,22 @@ type RecordError struct {
 	Message string
 }
 
-// RecordErrors rejects a batch because of some of its records. It wraps INVALID_TIMESTAMP if a time is among the reasons, else INVALID_RECORD.
+// RecordErrors rejects a batch because of some of its records. It wraps INVALID_TIMESTAMP if a time is among the
+// reasons, else INVALID_RECORD.
 type RecordErrors struct {
-	err     error
+	*protocol.RuleError // with the rule that the first record breaks
+
 	Records []RecordError // at most maxRecordErrors: a small batch can inflate to millions of bad records
 }
 
-func (e *RecordErrors) Error() string { return e.err.Error() }
-func (e *RecordErrors) Unwrap() error { return e.err }
+func (e *RecordErrors) Unwrap() error { return e.RuleError }
 
 const maxRecordErrors = 10_000
 
 // rejections collects the records that a topic does not take.
 type rejections struct {
 	first     []RecordError
+	firstRule string // stands for first[0].Message in logs, if that is a Checker's and so may quote the record
 	count     int
 	badTime   bool
 	undecided bool
@@ -62,6 +66,12 @@ func (j *rejections) refuse(i int32, reason error) {
 		j.undecided = true
 	case len(j.first) > 0 && j.first[len(j.first)-1].Index == i:
 	case j.add():
+		if len(j.first) == 0 {
+			j.firstRule = "the record fails its check"
+			if broken, ok := errors.AsType[*protocol.RuleError](reason); ok {
+				j.firstRule = broken.Rule
+			}
+		}
 		j.first = append(j.first, RecordError{i, reason.Error()})
 	}
 }
@@ -79,8 +89,12 @@ func (j *rejections) err() error {
 		return ErrUndecided
 	case j.count == 0:
 		return nil
-	case j.badTime:
-		return &RecordErrors{protocol.Errorf(kerr.InvalidTimestamp, "one or more records have been rejected due to invalid timestamp"), j.first}
 	}
-	return &RecordErrors{protocol.Errorf(kerr.InvalidRecord, "one or more records have been rejected due to %d record errors in total, the first: %s", j.count, j.first[0].Message), j.first}
+	err := protocol.Errorf(kerr.InvalidRecord,
+		"one or more records have been rejected due to %d record errors in total, the first: %s",
+		j.count, j.first[0].Message)
+	if j.badTime {
+		err = protocol.Errorf(kerr.InvalidTimestamp, "one or more records have been rejected due to invalid timestamp")
+	}
+	return &RecordErrors{&protocol.RuleError{Rule: cmp.Or(j.firstRule, j.first[0].Message), Err: err}, j.first}
 }

@@ -6,8 +6,6 @@ import (
 	"math"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"ottla/protocol"
 )
 
@@ -108,7 +106,7 @@ func (w *walker) walk(h *Header, o *ValidateOptions) (newest int64, err error) {
 			return 0, err
 		}
 		if rec.offsetDelta != i {
-			return 0, protocol.Errorf(kerr.InvalidRecord, "record %d has offset delta %d", i, rec.offsetDelta)
+			return 0, protocol.InvalidRecordf("record %d has offset delta %d", i, rec.offsetDelta)
 		}
 		rejected.check(i, &rec, o)
 		if w.whole {
@@ -140,7 +138,7 @@ func (w *walker) end(h *Header) error {
 		return err
 	}
 	if len(w.rest) > 0 {
-		return protocol.Errorf(kerr.InvalidRecord, "bytes remain after the %d records that the batch declares", h.Count)
+		return protocol.InvalidRecordf("bytes remain after the %d records that the batch declares", h.Count)
 	}
 	return nil
 }
@@ -154,7 +152,7 @@ func (w *walker) next(h *Header, rec *Record) error {
 		}
 		if length, n := varint(w.rest); n > 0 && length > 0 {
 			if w.largest > 0 && int(length) > w.largest {
-				return protocol.Errorf(kerr.InvalidRecord,
+				return protocol.InvalidRecordf(
 					"a record of %d bytes exceeds max.decompressed.message.bytes, which is %d", length, w.largest)
 			}
 			size := int64(n) + int64(length)
@@ -241,7 +239,7 @@ func (w *walker) long(h *Header, rec *Record) error {
 		l.sized("header value length", nullable, 0)
 	}
 	if l.err == nil && l.left > 0 {
-		l.err = protocol.Errorf(kerr.InvalidRecord, "invalid record: %d bytes remain after its headers", l.left)
+		l.err = protocol.InvalidRecordf("invalid record: %d bytes remain after its headers", l.left)
 	}
 	rec.locate(h, delta)
 	return l.err

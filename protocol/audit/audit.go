@@ -79,12 +79,12 @@ type Refusal struct {
 
 // reason returns the part of the cause that cannot quote a record. People who may not read the topic read the log.
 func (r *Refusal) reason() string {
+	if broken, ok := errors.AsType[*protocol.RuleError](r.Cause); ok {
+		return broken.Rule
+	}
 	switch code, _ := errors.AsType[*kerr.Error](r.Cause); code {
-	case nil: // such as a parser's error about the body of an HTTP request
+	case nil, kerr.InvalidRecord, kerr.InvalidTimestamp: // such as the text of a JSON parser, or of a mirror's source
 		return "only the response gives the reason, which may quote a record"
-	case kerr.InvalidRecord, kerr.InvalidTimestamp: // a schema's check gives the rule, a colon, and what breaks it
-		rule, _, _ := strings.Cut(r.Cause.Error(), ": ")
-		return rule
 	}
 	return r.Cause.Error()
 }

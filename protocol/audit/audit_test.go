@@ -63,9 +63,11 @@ func TestARefusalNamesTheRuleButNotTheContent(t *testing.T) {
 	defer l.Close()
 	for _, code := range []*kerr.Error{kerr.InvalidRecord, kerr.InvalidTimestamp} {
 		cause := protocol.Errorf(code, "the value does not match schema 1: #/ann@example.com: no such property")
-		l.Refused(from(1, 1), Refusal{Cause: cause})
+		l.Refused(from(1, 1), Refusal{Cause: &protocol.RuleError{Rule: "the value does not match schema 1", Err: cause}})
+		l.Refused(from(2, 1), Refusal{Cause: protocol.Errorf(code, "a mirror's source dislikes ann@example.com")})
 	}
-	if strings.Count(out.String(), `reason="the value does not match schema 1"`) != 2 {
+	if strings.Count(out.String(), `reason="the value does not match schema 1"`) != 2 ||
+		strings.Contains(out.String(), "ann@") {
 		t.Errorf("the log has:\n%s", out.String())
 	}
 }

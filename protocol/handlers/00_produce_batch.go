@@ -114,7 +114,7 @@ func (p *produceCall) refuse(w wire.ProduceWriter, b []byte, err error) []byte {
 	p.awaitRetry(err)
 	p.written.Refused++
 	if t := p.batch.Topic.Topic; t != nil { // appendTopics logs the batches of a refused topic
-		p.logRefusal(t.Name, len(p.batch.Records), err, p.batch.Info.RecordErrors...)
+		p.logRefusal(t.Name, len(p.batch.Records), err)
 	}
 	info, r := &p.batch.Info, wire.ProduceResult{Index: p.batch.Partition}
 	r.BaseOffset, r.LogAppendTime, r.LogStart = protocol.NoOffset, protocol.NoTimestamp, protocol.NoOffset

@@ -26,7 +26,7 @@ func (p *produceCall) checkRedrive() error {
 		return err
 	}
 	if id != protocol.RedriveProducer(queue, uint32(id), id.IsForOneQueue()) {
-		return protocol.Errorf(kerr.InvalidRecord, "The producer id %d is reserved for the redrive of a queue.", id)
+		return protocol.InvalidRecordf("The producer id %d is reserved for the redrive of a queue.", id)
 	}
 	progress := protocol.Resource{Type: protocol.ResourceGroup, Name: protocol.RedrivePrefix + queue}
 	if !p.h.allowed(p.row, p.c, protocol.OpRead, progress) {

@@ -6,6 +6,7 @@ package handlers
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,8 +18,8 @@ import (
 	"ottla/protocol/wire"
 )
 
-// logRefusal logs a batch's error, unless the producer sends the batch again. records are those that caused it.
-func (p *produceCall) logRefusal(topic string, bytes int, err error, records ...batch.RecordError) {
+// logRefusal logs a batch's error, unless the producer sends the batch again.
+func (p *produceCall) logRefusal(topic string, bytes int, err error) {
 	code, isKafkas := errors.AsType[*kerr.Error](err)
 	if !isKafkas {
 		code = kerr.UnknownServerError
@@ -27,8 +28,8 @@ func (p *produceCall) logRefusal(topic string, bytes int, err error, records ...
 	if isDenial || (p.scanner.Acks != acksNone && producersRetry(code)) { // a denial has its own line
 		return
 	}
-	if len(records) > 0 {
-		err = protocol.Errorf(code, "in record %d, %s", records[0].Index, records[0].Message)
+	if e, ok := errors.AsType[*batch.RecordErrors](err); ok {
+		err = &protocol.RuleError{Rule: fmt.Sprintf("in record %d, %s", e.Records[0].Index, e.Rule), Err: err}
 	}
 	p.h.Audit.Refused(auditedClient(p.c), audit.Refusal{
 		Request: kmsg.Produce.Name(), Topic: topic, Bytes: int64(bytes), Code: code.Message, Cause: err,

@@ -1,6 +1,7 @@
 package validation
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -208,5 +209,14 @@ func BenchmarkValidate(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestTheRuleOfARefusalHasNoDetails(t *testing.T) {
+	b := batch.NewBuilder()
+	b.Add(1, nil, []byte("plain text"))
+	err := newFixture(t, "id").send(b.Build(nil))
+	if got, ok := errors.AsType[*batch.RecordErrors](err); !ok || got.Rule != "the value names no schema" {
+		t.Errorf("got %+v", got)
 	}
 }

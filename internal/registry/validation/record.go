@@ -6,6 +6,7 @@ import (
 
 	"ottla/internal/registry/schema"
 	"ottla/log/batch"
+	"ottla/protocol"
 )
 
 // maxReason bounds the characters that a format adds to the reason of one record.
@@ -70,9 +71,9 @@ func (c *Check) judge(s *side, data []byte, headers batch.Headers) error {
 	id, rest, err := schema.CutID(prefixed)
 	switch {
 	case err != nil && header != nil:
-		return fmt.Errorf("the header %s is invalid: %w", s.header, err)
+		return broken(err, "the header %s is invalid", s.header)
 	case err != nil:
-		return fmt.Errorf("the %s names no schema: %w", s.name, err)
+		return broken(err, "the %s names no schema", s.name)
 	}
 	v, known := c.verdictOn(s, id)
 	switch {
@@ -88,9 +89,15 @@ func (c *Check) judge(s *side, data []byte, headers batch.Headers) error {
 		return batch.ErrUndecided
 	}
 	if err := c.decode(v, rest, data, header != nil); err != nil {
-		return fmt.Errorf("the %s does not match schema %s: %.*v", s.name, id, maxReason, err)
+		return broken(err, "the %s does not match schema %s", s.name, id)
 	}
 	return nil
+}
+
+// broken refuses a record. The details may quote it, so they stay out of the rule, which is logged.
+func broken(details error, format string, args ...any) error {
+	rule := fmt.Sprintf(format, args...)
+	return &protocol.RuleError{Rule: rule, Err: fmt.Errorf("%s: %.*v", rule, maxReason, details)}
 }
 
 func (c *Check) verdictOn(s *side, id schema.ID) (v verdict, known bool) {

@@ -24,6 +24,7 @@ import (
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/format"
 	"ottla/internal/registry/schema"
+	"ottla/protocol"
 )
 
 const (
@@ -209,9 +210,10 @@ func (v *Validator) ask(ctx context.Context, c claim, decode bool) (verdict, err
 // refusal does not say whether another subject has the id, because the producer may have no right to know.
 func (c claim) refusal(deleted bool) error {
 	if deleted {
-		return fmt.Errorf("the %s's schema id %s has been deleted from subject %s", c.side, c.id, c.subject())
+		return protocol.InvalidRecordf("the %s's schema id %s has been deleted from subject %s",
+			c.side, c.id, c.subject())
 	}
-	return fmt.Errorf("the %s's schema id %s is not registered under subject %s", c.side, c.id, c.subject())
+	return protocol.InvalidRecordf("the %s's schema id %s is not registered under subject %s", c.side, c.id, c.subject())
 }
 
 func (v *Validator) parse(ctx context.Context, c claim, m *member, s api.Schema) (verdict, error) {
@@ -219,7 +221,7 @@ func (v *Validator) parse(ctx context.Context, c claim, m *member, s api.Schema)
 		return known, nil
 	}
 	unusable := func(err error) verdict {
-		return verdict{refusal: fmt.Errorf("the %s's schema %s cannot be used: %.*v", c.side, c.id, maxReason, err)}
+		return verdict{refusal: broken(err, "the %s's schema %s cannot be used", c.side, c.id)}
 	}
 	source, err := v.registry.Source(ctx, s)
 	if isNotFound(err) || errors.Is(err, schema.ErrLimit) {
