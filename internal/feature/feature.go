@@ -24,7 +24,8 @@ type Feature struct {
 	Serve func(*handlers.Options)
 	// Start follows the admission of clients.
 	Start func(context.Context) error
-	// Obstacle says why the started broker is not ready yet, or returns "".
+	// Obstacle says why the started broker is not ready yet, or returns "". A probe has no login, so the text
+	// must name no topic, file or address.
 	Obstacle func() string
 	// Findings raises what is wrong at present, whenever health or a scrape asks. It names only what the caller may
 	// describe, and returns when ctx ends. A finding about the whole cluster that needs other brokers is raised only

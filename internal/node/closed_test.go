@@ -181,7 +181,7 @@ func TestNoRouteNamesAnythingUnderAForeignHostName(t *testing.T) {
 		Data: t.TempDir(), HTTP: "127.0.0.1:0", Registry: "127.0.0.1:0",
 		Properties: map[string]string{"ottla.pprof": "true", "ottla.rest": "on", "ottla.ballast.bytes": "0"},
 	})
-	n.http.obstacle.Store(new(func() string { return "the disk is stalled: salaries-0" }))
+	n.http.obstacle.Store(new(func() obstacle { return obstacle{"the disk is stalled", "salaries-0"} }))
 	get := func(at net.Addr, path, host string) string {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+at.String()+path, nil)
 		if err != nil {

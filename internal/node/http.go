@@ -1,13 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
 	"net/http/pprof"
-	"strings"
 	"sync/atomic"
 
 	"ottla/internal/console"
@@ -21,8 +21,8 @@ import (
 type httpServer struct {
 	ready    atomic.Bool
 	unready  atomic.Pointer[func() string] // returns why the node serves no clients; nil early in the start
-	obstacle atomic.Pointer[func() string] // returns why a serving node is not ready, or ""
-	catchUp  *catchUp                      // set before ready
+	obstacle atomic.Pointer[func() obstacle]
+	catchUp  *catchUp // set before ready
 	listener net.Listener
 	mux      *http.ServeMux
 	guard    *httpserver.Guard // nil if nothing needs a login
@@ -32,6 +32,29 @@ type httpServer struct {
 
 	console      httpserver.Admission[console.Console] // the console checks sessions itself
 	startingText func() string                         // the page in its place while the node starts
+}
+
+// obstacle says why a serving node is not ready. It is zero if the node is.
+type obstacle struct {
+	public   string // names no topic, file, address or cluster
+	detailed string // replaces public, if it is set and no route needs a login
+}
+
+// servingObstacle returns the first reason for which a node that has started is not ready.
+func servingObstacle(writeRefusal, stall string, features []feature.Feature) obstacle {
+	switch {
+	case writeRefusal != "":
+		return obstacle{"this is a second cluster, and it refuses writes", writeRefusal}
+	case stall != "":
+		return obstacle{"the disk is stalled", stall}
+	}
+	var why string
+	for _, f := range features {
+		if f.Obstacle != nil {
+			why = cmp.Or(why, f.Obstacle())
+		}
+	}
+	return obstacle{public: why}
 }
 
 func (n *Node) listenHTTP(ctx context.Context) (*httpServer, error) {
@@ -105,10 +128,11 @@ func (h *httpServer) whyUnready(r *http.Request) (why string) {
 		return startingReason
 	}
 	if f := h.obstacle.Load(); f != nil {
-		why = (*f)()
-	}
-	if h.routes != http.Handler(h.mux) {
-		why, _, _ = strings.Cut(why, ": ") // the details name a topic's file, and a probe has no login
+		o := (*f)()
+		why = o.public
+		if h.routes == http.Handler(h.mux) { // a probe has no login, but no other route needs one either
+			why = cmp.Or(o.detailed, why)
+		}
 	}
 	if why == "" && r.URL.Query().Has("in-sync") {
 		return h.catchUp.obstacle()

@@ -18,7 +18,7 @@ import (
 
 func TestReadinessNamesNoFileWhereOtherRoutesNeedALogin(t *testing.T) {
 	h := &httpServer{mux: http.NewServeMux(), routes: &httpserver.Guard{}, hosts: new(httpserver.Hosts)}
-	stalled := func() string { return "the disk is stalled: fsync of salaries-0/0.log has taken 7s" }
+	stalled := func() obstacle { return servingObstacle("", "fsync of salaries-0/0.log has taken 7s", nil) }
 	h.obstacle.Store(&stalled)
 	h.ready.Store(true)
 	w := httptest.NewRecorder()

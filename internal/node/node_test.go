@@ -466,7 +466,7 @@ func TestStalledDiskIsNotReady(t *testing.T) {
 	n := mustStart(t, Config{Data: t.TempDir(), HTTP: "127.0.0.1:0"})
 	defer mustClose(t, n)
 	why := ""
-	f := func() string { return why }
+	f := func() obstacle { return servingObstacle("", why, nil) }
 	n.http.obstacle.Store(&f)
 	for _, step := range []struct {
 		why  string

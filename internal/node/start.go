@@ -327,14 +327,8 @@ func (n *Node) admitClients(context.Context) error {
 	})
 	if n.http != nil {
 		member, store, features := n.member, n.store, n.features
-		n.http.obstacle.Store(new(func() string {
-			why := cmp.Or(member.WriteRefusal(), store.Stalled())
-			for _, f := range features {
-				if f.Obstacle != nil {
-					why = cmp.Or(why, f.Obstacle())
-				}
-			}
-			return why
+		n.http.obstacle.Store(new(func() obstacle {
+			return servingObstacle(member.WriteRefusal(), store.Stalled(), features)
 		}))
 		n.http.catchUp = &catchUp{broker: n.id, images: n.metadata}
 		n.http.ready.Store(true)
