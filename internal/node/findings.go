@@ -56,7 +56,7 @@ func (r *reporter) raise(
 	}
 	hasFullDisk := slices.ContainsFunc(own.Disks, func(d report.Disk) bool { return d.Full })
 	answer.Findings = slices.Concat(answer.Findings, health.FailedCoordinators(own.ID, own.LoadFailures),
-		fullCoordinators(own.ID, limits), r.pauses.findings(r.host.Image(), hasFullDisk),
+		fullCoordinators(own.ID, limits), r.pauses.findings(r.host.Image(), hasFullDisk, mayDescribe),
 		metadataFindings(own.ID, r.host.Image(), mayDescribe))
 	answer.ForAll = r.host.Image().FirstUnfenced() == r.host.ID
 	if time.Since(r.server.LastFull()) < time.Minute {

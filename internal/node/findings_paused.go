@@ -14,6 +14,7 @@ import (
 	"ottla/internal/feature"
 	"ottla/internal/meta/finding"
 	"ottla/internal/storage/tier"
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -29,8 +30,13 @@ type pauseFinder struct {
 	tier    *tier.Manager
 }
 
-// findings returns one finding for each cause.
-func (f pauseFinder) findings(img *image.Image, hasFullDisk bool) (found []finding.Raised) {
+// findings returns one finding for each cause, about the topics that the caller may describe.
+func (f pauseFinder) findings(
+	img *image.Image, hasFullDisk bool, mayDescribe feature.DescribeCheck,
+) (found []finding.Raised) {
+	isShown := func(topic string) bool {
+		return mayDescribe(protocol.Resource{Type: protocol.ResourceTopic, Name: topic})
+	}
 	var compacted []string
 	stalledISRs, disablesCopies := map[string]int{}, false
 	broker := f.host.SettingsIn(img)
@@ -40,10 +46,10 @@ func (f pauseFinder) findings(img *image.Image, hasFullDisk bool) (found []findi
 		v := broker
 		v.Override = img.Config(config.Topic, t.Name)
 		disablesCopies = disablesCopies || v.Bool(copyDisabled)
-		if !cleanerRuns && config.Compacted(v) && f.hasReplica(t) {
+		if !cleanerRuns && config.Compacted(v) && f.hasReplica(t) && isShown(t.Name) {
 			compacted = append(compacted, t.Name)
 		}
-		if inSync := f.stalledISR(t, img.ConfiguredMinISR(t.Name)); inSync > 0 {
+		if inSync := f.stalledISR(t, img.ConfiguredMinISR(t.Name)); inSync > 0 && isShown(t.Name) {
 			stalledISRs[t.Name] = inSync
 		}
 	}
@@ -54,7 +60,7 @@ func (f pauseFinder) findings(img *image.Image, hasFullDisk bool) (found []findi
 		found = append(found, f.uncommitted(stalledISRs).MildIf(!hasFullDisk))
 	}
 	if disablesCopies {
-		found = append(found, f.withheldUploads(img, broker)...)
+		found = append(found, f.withheldUploads(img, broker, isShown)...)
 	}
 	return found
 }
@@ -114,10 +120,12 @@ func (f pauseFinder) stalledISR(t *image.Topic, configured int) (smallest int) {
 }
 
 // withheldUploads names the topics with the longest wait first.
-func (f pauseFinder) withheldUploads(img *image.Image, v config.Values) (found []finding.Raised) {
+func (f pauseFinder) withheldUploads(
+	img *image.Image, v config.Values, isShown func(topic string) bool,
+) (found []finding.Raised) {
 	waited := map[string]time.Duration{}
 	for _, p := range f.tier.Status() {
-		if p.Wait == tier.WaitCopyDisabled {
+		if p.Wait == tier.WaitCopyDisabled && isShown(p.Name.Topic) {
 			waited[p.Name.Topic] = max(waited[p.Name.Topic], p.LagAge.Truncate(time.Millisecond))
 		}
 	}
