@@ -10,6 +10,14 @@ import (
 
 // An error that goes on the wire is a *kerr.Error, usually wrapped with words for the client by Errorf. It is mapped to its code once, where the reply is written.
 
+// A response has only a code and a message, so the CLI knows these denials by their text.
+const (
+	// DeniedCreation is Kafka's standard message for a topic that CreateTopics may not create.
+	DeniedCreation = "Authorization failed."
+	// NeedsClusterAlter ends the denial of a config for which AlterConfigs on the cluster is not enough.
+	NeedsClusterAlter = " needs the permission Alter on the cluster."
+)
+
 // wireError carries words for the client beside the code.
 type wireError struct {
 	kind *kerr.Error

@@ -41,7 +41,7 @@ func confirmLoss(c *cobra.Command, forecast ...string) error {
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "Press Ctrl-C within %v to cancel. --yes skips this pause.\n", cancelTime)
 	if !retry.Sleep(c.Context(), cancelTime) {
-		return &interruptedError{"nothing was changed"}
+		return interrupted(c.Context(), "nothing was changed")
 	}
 	return nil
 }

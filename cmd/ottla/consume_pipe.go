@@ -74,7 +74,7 @@ func (p *outputPipe) awaitEmpty() error {
 		case events&(unix.POLLERR|unix.POLLHUP) != 0:
 			return errReaderGone
 		case p.ctx.Err() != nil:
-			return errOutputNotRead
+			return interrupted(p.ctx, outputNotRead)
 		case events&unix.POLLOUT != 0: // shrinkPipe has had no effect
 			time.Sleep(pause)
 		}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"time"
 
@@ -33,6 +34,14 @@ type interruptedError struct{ message string }
 
 func (e *interruptedError) Error() string { return "interrupted: " + e.message }
 func (e *interruptedError) Unwrap() error { return context.Canceled }
+
+// interrupted is the error of a command whose context has ended: by a signal, or because its watch has given up.
+func interrupted(ctx context.Context, message string) error {
+	if w := watchOf(ctx); w != nil && w.watch != nil && w.watch.GaveUp() != nil {
+		return fmt.Errorf("%w: %s", w.watch.GaveUp(), message)
+	}
+	return &interruptedError{message}
+}
 
 // interruptibly returns the result of a call that may block for good, such as a read from a
 // terminal, or ctx's error if ctx ends first. The call then goes on until the process exits.
@@ -67,12 +76,12 @@ type interruptibleWriter struct {
 	w   io.Writer
 }
 
-var errOutputNotRead = &interruptedError{"standard output is not being read, so the last records were not printed"}
+const outputNotRead = "standard output is not being read, so the last records were not printed"
 
 func (w interruptibleWriter) Write(p []byte) (int, error) {
 	n, err := interruptibly(w.ctx, func() (int, error) { return w.w.Write(p) })
 	if errors.Is(err, context.Canceled) {
-		err = errOutputNotRead
+		err = interrupted(w.ctx, outputNotRead)
 	}
 	return n, err
 }

@@ -37,8 +37,8 @@ func report(stderr io.Writer, err error, signaled bool) int {
 	case err == nil:
 		return 0
 	case signaled && (errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed)):
-		if interrupted, ok := errors.AsType[*interruptedError](err); ok {
-			fmt.Fprintln(stderr, "ottla:", interrupted)
+		if stopped, ok := errors.AsType[*interruptedError](err); ok {
+			fmt.Fprintln(stderr, "ottla:", stopped)
 		}
 		return 130
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -157,9 +156,6 @@ func (w *commandWatch) finish(outer context.Context, err error) error {
 	w.watch.Close()
 	if outer.Err() != nil {
 		return err
-	}
-	if stopped, ok := errors.AsType[*interruptedError](err); ok && w.watch.GaveUp() != nil { // and not a signal
-		err = fmt.Errorf("%w: %s", w.watch.GaveUp(), stopped.message)
 	}
 	if err = w.watch.Explain(err); !w.watch.Outage().Any() || !admin.Unavailable(err) {
 		return err

@@ -187,7 +187,7 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 	}
 	stop()
 	if err == nil || ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		return &interruptedError{p.summary()}
+		return interrupted(ctx, p.summary())
 	}
 	return fmt.Errorf("%w\n%s", err, p.summary())
 }

@@ -156,9 +156,9 @@ func applyImport(c *cobra.Command, plan *importer.Plan) error {
 	case c.Context().Err() == nil:
 		return fmt.Errorf("%w\n%s", err, summary)
 	case errors.Is(err, importer.ErrStillImporting):
-		return &interruptedError{summary + "; the registry " + importer.ErrStillImporting.Error()}
+		return interrupted(c.Context(), summary+"; the registry "+importer.ErrStillImporting.Error())
 	}
-	return &interruptedError{summary}
+	return interrupted(c.Context(), summary)
 }
 
 func (f *schemaImport) print(c *cobra.Command, plan *importer.Plan, applied bool) error {

@@ -107,7 +107,7 @@ func (t *storageTimeout) failure(ctx context.Context, summary string, problems [
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		summary += fmt.Sprintf(" after --timeout %s", t.limit)
 	case ctx.Err() != nil:
-		return errors.Join(storageFailure(summary, problems), &interruptedError{summary})
+		return errors.Join(storageFailure(summary, problems), interrupted(ctx, summary))
 	}
 	return storageFailure(summary, problems)
 }

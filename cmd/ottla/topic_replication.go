@@ -22,7 +22,9 @@ func changeReplication(c *cobra.Command, cl *kgo.Client, topics []string, factor
 		fmt.Fprintln(c.OutOrStdout(), "the cluster has no topics")
 		return nil
 	}
-	warnEach(c, change.Warnings)
+	for _, warning := range change.Warnings {
+		warnf(c, "%s", warning)
+	}
 	if err := change.Start(ctx, cl); err != nil {
 		return err
 	}
@@ -32,7 +34,7 @@ func changeReplication(c *cobra.Command, cl *kgo.Client, topics []string, factor
 	})
 	stop()
 	if err != nil && ctx.Err() != nil {
-		return &interruptedError{"the reassignment continues in the cluster; run the command again to wait for it"}
+		return interrupted(ctx, "the reassignment continues in the cluster; run the command again to wait for it")
 	} else if err != nil {
 		return err
 	}

@@ -228,8 +228,9 @@ func awaitTopicRestore(c *cobra.Command, cl *kgo.Client, req topicrestore.Reques
 		if swaps { // that would delete the live topic too
 			cancel = "ottla trash purge " + admin.ShellName(req.As, fmt.Sprint("--id=", req.ID))
 		}
-		return &interruptedError{fmt.Sprintf("the restore goes on. `ottla topic restore %s` waits for it, and `%s` "+
-			"cancels it", admin.ShellName(req.Topic, "--as", req.As, "--at", admin.FormatMoment(req.At)), cancel)}
+		return interrupted(c.Context(), fmt.Sprintf("the restore goes on. `ottla topic restore %s` waits for it, "+
+			"and `%s` cancels it",
+			admin.ShellName(req.Topic, "--as", req.As, "--at", admin.FormatMoment(req.At)), cancel))
 	}
 	return err
 }

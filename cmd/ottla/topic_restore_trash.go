@@ -112,8 +112,8 @@ func awaitSwap(c *cobra.Command, cl *kgo.Client, id protocol.TopicID, name strin
 		show("still restoring: " + cmp.Or(problem, "the brokers are copying records"))
 	})
 	if err != nil && c.Context().Err() != nil {
-		return &interruptedError{fmt.Sprintf("the restore goes on. `ottla topic restore %s` waits for it",
-			admin.ShellName(name))}
+		return interrupted(c.Context(), fmt.Sprintf("the restore goes on. `ottla topic restore %s` waits for it",
+			admin.ShellName(name)))
 	}
 	if err == nil {
 		printNotes(c, append(trashadmin.DescribeOutcome(outcome, name), trashadmin.ClientAdvice)...)

@@ -182,20 +182,20 @@ func (h *history) changeReplication(t *topic) {
 		topics, name = nil, "--all"
 	}
 	line := fmt.Sprintf("ottla topic alter %s --replication-factor %d", name, factor)
-	var warnings []string
+	var warned bool
 	_ = h.command(line, commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
 		change, err := clusteradmin.PlanReplicationChange(ctx, cl, topics, factor)
 		if err != nil {
 			return err
 		}
-		warnings = change.Warnings
+		warned = len(change.Warnings) > 0
 		if err := change.Start(ctx, cl); err != nil {
 			return err
 		}
 		return change.Wait(ctx, cl, func(int, int) {})
 	})
 	for _, t := range h.topics {
-		if len(warnings) > 0 && (topics == nil || t.name == name) {
+		if warned && (topics == nil || t.name == name) {
 			_ = h.set(t, "min.insync.replicas=1")
 		}
 	}

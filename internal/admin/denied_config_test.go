@@ -22,7 +22,9 @@ func TestOnlyABrokersOwnReasonReplacesTheUsualPermission(t *testing.T) {
 		message, want string
 	}{
 		{kerr.TopicAuthorizationFailed, own + ".", own},
+		{kerr.TopicAuthorizationFailed, "Request Read on topic jobs too.", "Request Read on topic jobs too"},
 		{kerr.TopicAuthorizationFailed, "", usual},
+		{kerr.ClusterAuthorizationFailed, "Not allowed.", usual},
 		{kerr.TopicAuthorizationFailed, "Topic authorization failed.", usual},
 		{kerr.TopicAuthorizationFailed, "Authorization failed.", usual},
 		{kerr.ClusterAuthorizationFailed, "Cluster authorization failed.", usual},

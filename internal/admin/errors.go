@@ -69,7 +69,7 @@ func (n Need) cannot(operation string, err error, message string) error {
 	}
 	_, explained := errors.AsType[*BrokerError](err)
 	code, _ := errors.AsType[*kerr.Error](err)
-	if code == kerr.ClusterAuthorizationFailed && n.operation == ToAlterConfigs.operation && hasOwnReason(message) {
+	if code == kerr.ClusterAuthorizationFailed && strings.HasSuffix(message, protocol.NeedsClusterAlter) {
 		n = ToAlter // a few of the cluster's configs need that too
 	}
 	switch denial := n.denial(code); {
@@ -82,10 +82,12 @@ func (n Need) cannot(operation string, err error, message string) error {
 	return fmt.Errorf("cannot %s: %w", operation, Plain(err))
 }
 
-// hasOwnReason reports whether the message of a denial is other than Kafka's standard ones. A broker gives its own
-// reason if the permission that the request usually needs would not help.
+// hasOwnReason reports whether the message of TOPIC_AUTHORIZATION_FAILED is other than Kafka's standard ones. A broker
+// gives its own reason if the permission that the request usually needs would not help.
 func hasOwnReason(message string) bool {
-	return message != "" && !strings.Contains(message, "uthorization failed") && !strings.HasPrefix(message, "Request ")
+	code := kerr.TopicAuthorizationFailed
+	standard := []string{"", protocol.DeniedCreation, *protocol.ErrorMessage(code), code.Description}
+	return !slices.Contains(standard, message)
 }
 
 // CannotCode is Cannot for the error code and message of a raw response.

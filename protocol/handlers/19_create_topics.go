@@ -39,7 +39,7 @@ func createTopics(r *request, req *kmsg.CreateTopicsRequest) kmsg.Response {
 		case t.Topic == protocol.MetadataTopic:
 			return protocol.Errorf(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", protocol.MetadataTopic)
 		case !wholeCluster && !r.mayTopic(protocol.OpCreate, t.Topic):
-			return protocol.Errorf(kerr.TopicAuthorizationFailed, "Authorization failed.")
+			return protocol.Errorf(kerr.TopicAuthorizationFailed, protocol.DeniedCreation)
 		}
 		told[t.Topic] = r.mayTopic(protocol.OpDescribeConfigs, t.Topic)
 		return r.checkNewTableMode(t)

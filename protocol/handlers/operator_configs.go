@@ -34,8 +34,7 @@ func (r *request) requireAlter(name string) error {
 	if r.mayCluster(protocol.OpAlter) {
 		return nil
 	}
-	return protocol.Errorf(kerr.ClusterAuthorizationFailed,
-		"Changing %s needs the permission Alter on the cluster.", name)
+	return protocol.Errorf(kerr.ClusterAuthorizationFailed, "Changing %s"+protocol.NeedsClusterAlter, name)
 }
 
 // unsetOnlyConfigs are set by the cluster alone. Each has the advice for a client that tries to set it.

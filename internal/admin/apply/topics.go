@@ -162,7 +162,9 @@ func (p *planner) planReplicas(ctx context.Context, t *topic, live liveTopic) {
 	if !p.check(line, err) {
 		return
 	}
-	p.warn(line, trial.Warnings...)
+	for _, warning := range trial.Warnings {
+		p.warn(line, warning.Text)
+	}
 	c := Change{Action: "change", Kind: "topic", Name: t.Name}
 	c.Detail = fmt.Sprintf("replication-factor=%d (was %d)", t.Replicas, live.replicas)
 	if t.Replicas < live.replicas {

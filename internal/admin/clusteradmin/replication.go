@@ -25,8 +25,7 @@ import (
 // ReplicationChange is a plan that gives every partition of some topics the same number of replicas.
 type ReplicationChange struct {
 	Topics   []string
-	Warnings []string        // about min.insync.replicas
-	Remedies []remedy.Remedy // that the warnings show
+	Warnings []*remedy.Message // about min.insync.replicas
 
 	factor int
 	before *replicaMap
@@ -110,32 +109,29 @@ func (c *ReplicationChange) warnOfMinISR(ctx context.Context, adm *kadm.Client, 
 		if err != nil {
 			return admin.ToDescribeConfigs.Topic(r.Name).Cannot("read min.insync.replicas of topic", err, "")
 		}
-		if text := minISRWarning(r.Name, minISR, c.factor); text != "" {
-			c.Warnings = append(c.Warnings, text)
-			c.Remedies = append(c.Remedies, lowerMinISR(r.Name, c.factor))
+		if warning := minISRWarning(r.Name, minISR, c.factor); warning != nil {
+			c.Warnings = append(c.Warnings, warning)
 		}
 	}
 	return nil
 }
 
-// minISRWarning is empty if min.insync.replicas can be met with one replica to spare, or is 1.
-func minISRWarning(topic string, minISR, factor int) string {
+// minISRWarning is nil if min.insync.replicas can be met with one replica to spare, or is 1.
+func minISRWarning(topic string, minISR, factor int) *remedy.Message {
 	text := fmt.Sprintf("topic %s has min.insync.replicas=%d: ", topic, minISR)
 	switch {
 	case minISR < factor || minISR == 1:
-		return ""
+		return nil
 	case factor == 1:
-		return text + "with 1 replica, ottla acknowledges acks=all writes that are on that replica only"
+		return remedy.Sprintf("%swith 1 replica, ottla acknowledges acks=all writes that are on that replica only",
+			text)
 	case minISR > factor:
 		text += fmt.Sprintf("ottla caps it at the %d replicas, and ", factor)
 	default:
 		text += fmt.Sprintf("with %d replicas, ", factor)
 	}
-	return text + "acks=all writes fail while any replica is down; to allow them, " + lowerMinISR(topic, factor).String()
-}
-
-func lowerMinISR(topic string, factor int) remedy.Remedy {
-	return remedy.AlterTopic.On(topic, "min.insync.replicas", factor-1)
+	return remedy.Sprintf("%sacks=all writes fail while any replica is down; to allow them, %s", text,
+		remedy.AlterTopic.On(topic, "min.insync.replicas", factor-1))
 }
 
 // Start begins the reassignments, which the cluster then completes by itself.

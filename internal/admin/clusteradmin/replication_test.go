@@ -104,7 +104,7 @@ func TestMinISRWarning(t *testing.T) {
 		{3, 2, "caps it at the 2 replicas"},
 	} {
 		got := minISRWarning("t", c.minISR, c.factor)
-		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+		if (got == nil) != (c.want == "") || (got != nil && !strings.Contains(got.Text, c.want)) {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}
