@@ -126,7 +126,8 @@ func TestTheTailServesLiveConsumersAndALaggingOneBringsThePageCacheBack(t *testi
 			commit(t, l)
 			got, fromMemory := readOne(t, l, l.LogEndOffset()-1)
 			if !bytes.Equal(got, want) || !fromMemory && l.LoadedSize() > 2*busyBytes {
-				t.Fatalf("at %d bytes a live consumer reads %d of %d; from memory: %v", l.LoadedSize(), len(got), len(want), fromMemory)
+				t.Fatalf("at %d bytes a live consumer reads %d of %d; from memory: %v",
+					l.LoadedSize(), len(got), len(want), fromMemory)
 			}
 		}
 		if !writesDirectly(t, l, m) {

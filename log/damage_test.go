@@ -387,7 +387,9 @@ func TestDamageInADroppedSegment(t *testing.T) {
 	s := openStore(t, vfs.NewMem())
 	l := openLog(t, s, compacted(), NopObserver{})
 	fill(t, l, 20, 2)
-	_ = l.corruption.readFailed(&segment.CorruptionError{Name: l.path() + "/" + segment.Name(7777, segment.LogSuffix), Err: fmt.Errorf("bad")})
+	_ = l.corruption.readFailed(&segment.CorruptionError{
+		Name: l.path() + "/" + segment.Name(7777, segment.LogSuffix), Err: fmt.Errorf("bad"),
+	})
 	if l.Err() != nil {
 		t.Error(l.Err())
 	}

@@ -21,7 +21,8 @@ const mib = 1 << 20
 func smallDisk(t testing.TB, mem *vfs.Mem) *Store {
 	t.Helper()
 	mem.SetCapacity(16 * mib)
-	s, err := OpenStore(StoreOptions{FS: mem, Dirs: []string{"d"}, Logger: quiet, DiskSpace: DiskSpaceOptions{FreeMin: func() int64 { return 2 * mib }, Ballast: mib}})
+	s, err := OpenStore(StoreOptions{FS: mem, Dirs: []string{"d"}, Logger: quiet,
+		DiskSpace: DiskSpaceOptions{FreeMin: func() int64 { return 2 * mib }, Ballast: mib}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -104,7 +104,8 @@ func TestMissingBeginning(t *testing.T) {
 	for run := range 3 {
 		s, m := openStore(t, mem), &mender{}
 		l := openLog(t, s, c, m)
-		if l.LogEndOffset() != 200 || l.Err() != nil || !errors.Is(l.Corruption(), ErrCorrupt) || len(l.corruption.ranges()) != 1 || m.told.Load() == 0 {
+		if l.LogEndOffset() != 200 || l.Err() != nil || !errors.Is(l.Corruption(), ErrCorrupt) ||
+			len(l.corruption.ranges()) != 1 || m.told.Load() == 0 {
 			t.Fatalf("run %d: %v, %v, told %d times", run, l.Corruption(), l.corruption.ranges(), m.told.Load())
 		}
 		if l.LogStartOffset() != 0 {
@@ -177,7 +178,8 @@ func TestWhatCannotBeSentIsTold(t *testing.T) {
 	r.Source.Release()
 	faulty.Set()
 	err := l.Read(0, 50, 1<<20, true, &r)
-	if !errors.Is(err, kerr.KafkaStorageError) || l.Err() != nil || !errors.Is(l.Corruption(), syscall.EIO) || m.told.Load() != 1 {
+	if !errors.Is(err, kerr.KafkaStorageError) || l.Err() != nil || !errors.Is(l.Corruption(), syscall.EIO) ||
+		m.told.Load() != 1 {
 		t.Errorf("%v, %v, %v, told %d times", err, l.Err(), l.Corruption(), m.told.Load())
 	}
 }

@@ -7,8 +7,9 @@ import (
 	"ottla/protocol"
 )
 
-// Format binds the directories that are new to a cluster and a node, and gives them ids: the first one the given id, if it has none. Directories that are bound already must agree: else errMismatch, and nothing is
-// changed. It may be called at every start.
+// Format binds new directories to a cluster and a node, and gives them ids. The first directory gets the given id, if
+// it has none. If a directory is bound to another cluster or node, Format changes nothing and returns errMismatch. It
+// may be called at every start.
 func (s *Store) Format(clusterID string, node protocol.BrokerID, first protocol.DirectoryID) error {
 	for _, d := range s.dirs {
 		if d.meta.ClusterID != "" && (d.meta.ClusterID != clusterID || d.meta.NodeID != node) {

@@ -109,7 +109,8 @@ func TestALogMovesWhileItIsUsed(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := twoDirectories(t, mem)
-	if l := openLog(t, again, smallSegments(), NopObserver{}); l.LogEndOffset() != end || l.dir().path != "first" || !again.dirs[0].clean {
+	if l := openLog(t, again, smallSegments(), NopObserver{}); l.LogEndOffset() != end ||
+		l.dir().path != "first" || !again.dirs[0].clean {
 		t.Errorf("after a restart it ends at %d in %s", l.LogEndOffset(), l.dir().path)
 	}
 }
@@ -292,7 +293,8 @@ func TestAMoveOfWhatIsMissingFails(t *testing.T) {
 	if err := mem.Remove((*l.segments.Load())[0].Name()); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Move(context.Background(), l, s.Directories()[1], MoveOptions{}); !errors.Is(err, kerr.KafkaStorageError) || l.dir().path != "first" {
+	if err := s.Move(context.Background(), l, s.Directories()[1],
+		MoveOptions{}); !errors.Is(err, kerr.KafkaStorageError) || l.dir().path != "first" {
 		t.Errorf("%v, it is in %s", err, l.dir().path)
 	}
 }

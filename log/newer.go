@@ -6,11 +6,11 @@ import (
 	"ottla/protocol"
 )
 
-// dropNewer cuts the log where recovery has found an epoch that is newer than the one that begins. Nobody can have led
-// in it: the epoch lies outside a batch's CRC, and a torn or corrupt tail has passed for sound. If it stayed, the next
-// recovery would find that older epochs follow a newer one, and cut off what the leader appends from now on. What was
-// durable when the log was loaded is left alone, and so is everything once an epoch has begun: a call for a leadership
-// that is over must not cut into the next.
+// dropNewer truncates the log where recovery has found a leader epoch that is newer than the one that begins. No broker
+// can have led in that epoch: the epoch lies outside a batch's CRC, so a torn or corrupt tail has passed as valid. If
+// it stayed, the next recovery would find older epochs after a newer one, and drop what the leader appends from now on.
+// Records that were durable when the log was loaded are kept. So is everything once an epoch has begun, because a late
+// call for an earlier leadership must not truncate the records of the next.
 func (l *Log) dropNewer(epoch protocol.LeaderEpoch) error {
 	if _, found := l.newer(epoch); !found {
 		return nil

@@ -169,7 +169,8 @@ func TestProducersOfDeletedSegments(t *testing.T) {
 		t.Fatal(err)
 	}
 	left := mem.CrashClone(nil, 0)
-	if err := errors.Join(left.Remove((snapshotFiles{l}).name(base)), vfs.WriteFile(left, (snapshotFiles{l}).name(1), older)); err != nil {
+	if err := errors.Join(left.Remove((snapshotFiles{l}).name(base)),
+		vfs.WriteFile(left, (snapshotFiles{l}).name(1), older)); err != nil {
 		t.Fatal(err)
 	}
 	l = openLog(t, openStore(t, left), c, NopObserver{})

@@ -216,7 +216,8 @@ func (r *recovery) check(s *segment.Segment) (segment.Recovery, error) {
 // misplaced tells why s cannot follow what was recovered so far.
 func (r *recovery) misplaced(s *segment.Segment) *segment.CorruptionError {
 	if s.Base() < r.rules.Next || s.Base() > r.rules.Next && (r.rules.Contiguous || r.rules.Next >= r.gapless) {
-		return &segment.CorruptionError{Name: s.Name(), Offset: r.rules.Next, Err: fmt.Errorf("segment begins at offset %d, expected %d", s.Base(), r.rules.Next)}
+		return &segment.CorruptionError{Name: s.Name(), Offset: r.rules.Next,
+			Err: fmt.Errorf("segment begins at offset %d, expected %d", s.Base(), r.rules.Next)}
 	}
 	return nil
 }

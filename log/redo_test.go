@@ -50,8 +50,8 @@ func restarted(t *testing.T, disk vfs.FS) protocol.Offset {
 	return end
 }
 
-// TestAGenerationThatIsOverPutsNothingBack: its file is there until it is overwritten, which may be much later, and
-// nobody voids what it has.
+// The file of an ended generation stays until it is overwritten, which may be much later. A truncation does not void
+// the records in it.
 func TestAGenerationThatIsOverPutsNothingBack(t *testing.T) {
 	mem := vfs.NewMem()
 	s := openStore(t, mem)
@@ -121,8 +121,7 @@ func TestTheRedoLogKeepsNoRecordsOfEndedGenerations(t *testing.T) {
 	}
 }
 
-// TestNewEpochsWaitForTheGeneration: their records are durable without a sync of the checkpoint, and no crash loses
-// where they began.
+// The records of new epochs are durable without a sync of the checkpoint, and no crash loses the epochs' start offsets.
 func TestNewEpochsWaitForTheGeneration(t *testing.T) {
 	mem := vfs.NewMem()
 	setBoot(t, mem, "A")

@@ -49,7 +49,8 @@ func expectRenamed(t *testing.T, s *Store, name string, content []string) {
 	}
 	if l.LogStartOffset() != 3 || l.CheckpointedHighWatermark() != 50 || l.LatestEpoch() != 2 ||
 		!slices.Equal(readAll(t, l, 3, renamedRecords, 1<<20), content) {
-		t.Fatalf("%d to %d, committed %d, epoch %d", l.LogStartOffset(), l.LogEndOffset(), l.CheckpointedHighWatermark(), l.LatestEpoch())
+		t.Fatalf("%d to %d, committed %d, epoch %d",
+			l.LogStartOffset(), l.LogEndOffset(), l.CheckpointedHighWatermark(), l.LatestEpoch())
 	}
 	mustAppend(t, l, records(0, "next"), 3)
 	if err := s.Close(); err != nil {

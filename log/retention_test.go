@@ -75,7 +75,8 @@ func TestRetentionWaitsForTheCheckpoint(t *testing.T) {
 		broken.Set(vfs.Rule{Ops: vfs.OpCreate, Path: "checkpoint", Err: errno})
 		s.Retain()
 		broken.Set()
-		if again := openLog(t, openStore(t, mem.CrashClone(nil, 1)), c, NopObserver{}); again.LogEndOffset() != 20 || again.Corruption() != nil {
+		if again := openLog(t, openStore(t, mem.CrashClone(nil, 1)), c, NopObserver{}); again.LogEndOffset() != 20 ||
+			again.Corruption() != nil {
 			t.Errorf("%v: the log ends at %d, %v", errno, again.LogEndOffset(), again.Corruption())
 		}
 		if s.Retain(); errno == syscall.EMFILE && l.Bases()[0] != l.LogStartOffset() {

@@ -362,7 +362,8 @@ func (s *scriptRun) build(a *arguments, base protocol.Offset) []byte {
 func (s *scriptRun) append(a *arguments) error {
 	var info AppendInfo
 	for range a.int("times", 1) {
-		o := AppendOptions{Epoch: protocol.LeaderEpoch(a.int("epoch", 0)), Guard: s.guards[protocol.ProducerID(a.int("pid", 0))], TransactionV2: a.named["txn"] == "2"}
+		o := AppendOptions{Epoch: protocol.LeaderEpoch(a.int("epoch", 0)),
+			Guard: s.guards[protocol.ProducerID(a.int("pid", 0))], TransactionV2: a.named["txn"] == "2"}
 		if err := s.log.Append(s.build(a, 0), o, &info); err != nil {
 			for _, r := range info.RecordErrors {
 				s.printf("record %d: %s\n", r.Index, r.Message)

@@ -17,7 +17,9 @@ import (
 
 // Scrub is how the CRCs of old data are checked again.
 type Scrub struct {
-	BytesPerSecond int64         // ottla.scrub.bytes.per.second, of all directories together; 0: only where corruption was met
+	// BytesPerSecond is ottla.scrub.bytes.per.second, for all directories together. With 0, the scrubber checks only
+	// where a read has met corruption.
+	BytesPerSecond int64
 	Period         time.Duration // ottla.scrub.period.ms: each log once; 0: a week
 }
 
@@ -28,7 +30,7 @@ const (
 	// A round rests for scrubRest after every scrubBatch logs, because even an empty log costs system calls.
 	scrubBatch = 50
 	scrubRest  = time.Second
-	// suspectRate is the least rate at which a segment is read where corruption was met: somebody waits.
+	// suspectRate is the lowest rate for a segment in which a read has met corruption, because the reader waits.
 	suspectRate = 64 << 20
 	unpaced     = 0
 )

@@ -445,7 +445,8 @@ func TestTheLocalCleanerPausesWhileALogIsTiered(t *testing.T) {
 	d, err := compaction{l, &c}.cleanable(nowMs())
 	noError(t, err)
 	l.SetConfig(tiered(c, -1)) // after the cleaner has chosen the log
-	if _, err := (compaction{log: l}).clean(t.Context(), d, mib, s.pace); !errors.Is(err, errCleaningOvertaken) || l.Size() != size {
+	if _, err := (compaction{log: l}).clean(t.Context(), d, mib, s.pace); !errors.Is(err, errCleaningOvertaken) ||
+		l.Size() != size {
 		t.Fatalf("a tiered log was compacted from %d to %d bytes: %v", size, l.Size(), err)
 	}
 

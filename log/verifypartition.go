@@ -36,7 +36,8 @@ type partitionVerifier struct {
 }
 
 func (p *partitionVerifier) found(s Severity, file string, position int64, offset protocol.Offset, format string, args ...any) {
-	p.report.Findings = append(p.report.Findings, Finding{s, path.Join(p.dir, file), position, offset, fmt.Sprintf(format, args...)})
+	p.report.Findings = append(p.report.Findings,
+		Finding{s, path.Join(p.dir, file), position, offset, fmt.Sprintf(format, args...)})
 }
 
 func (p *partitionVerifier) verify() error {

@@ -81,7 +81,8 @@ func TestABrokerStepsAsideAsFarAsTheISRCanSpareIt(t *testing.T) {
 		if got := fmt.Sprint(p.Leader, p.ISR); got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
-		if again := append(MoveLeadersAndShrinkISRs(Env{}, img, 1, roomy), ElectPreferred(Env{}, img, 1, roomy, true)...); len(again) > 0 {
+		if again := append(MoveLeadersAndShrinkISRs(Env{}, img, 1, roomy),
+			ElectPreferred(Env{}, img, 1, roomy, true)...); len(again) > 0 {
 			t.Errorf("%s: the partition changes again: %v", name, again)
 		}
 	}

@@ -21,10 +21,11 @@ const maxDecompressed = 64 << 20
 
 var errFrame = errors.New("not a metadata record")
 
-// Read reads the newest snapshot and the log behind it in dir, a metadata folder of a node that has stopped. Nothing is written.
+// Read reads the newest snapshot and the log behind it in dir, the metadata directory of a node that has stopped. It
+// writes nothing.
 //
-// A node that was one of several controllers may have records at the end of its log that were never committed; they are taken as they are.
-// Errors: fs.ErrNotExist if there is no such folder; *segment.CorruptionError; what is wrong with a record.
+// The log of one of several controllers may end in records that were never committed. Read takes them too. It returns
+// fs.ErrNotExist if there is no such directory, a *segment.CorruptionError, or the error of a record.
 func Read(fsys vfs.FS, dir string) (*State, error) {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {

@@ -25,7 +25,7 @@ func registered(img *image.Image, id int32) *image.Image {
 	return next
 }
 
-// fencing takes a broker out of service, or begins its shutdown, or ends both.
+// fencing fences a broker, or begins its shutdown, or ends both.
 func fencing(img *image.Image, id int32, fenced, stopping bool) *image.Image {
 	epoch := int64(img.Broker(protocol.BrokerID(id)).Epoch)
 	next, _ := img.Apply(img.Offset()+1, 1, []*record.Record{record.Of(&record.BrokerFencing{Id: id, Epoch: epoch, Fenced: fenced, InControlledShutdown: stopping})})
@@ -99,7 +99,7 @@ func TestAnotherProcessMayTakeThePlaceOfWhoIsNotHeardOf(t *testing.T) {
 	m.Renew(at(400), Broker{3, 2}, 0)
 	alive(t, m, 499, 2, 3)
 	alive(t, m, 500, 3)
-	expect(t, m, 500) // it stays in service
+	expect(t, m, 500) // it stays unfenced
 	m.Renew(at(600), Broker{2, 1}, 0)
 	alive(t, m, 600, 2, 3)
 }
@@ -164,7 +164,7 @@ func TestLostIsAboutOneIncarnationAndNotTooOften(t *testing.T) {
 	img = registered(fencing(img, 2, true, false), 2)
 	epoch := img.Broker(2).Epoch
 	m.ApplyImage(at(20), img)
-	m.ExpireEarly(at(30), Broker{2, 1}) // late: of the one before
+	m.ExpireEarly(at(30), Broker{2, 1}) // late, about the previous incarnation
 	expect(t, m, 30)
 	m.ExpireEarly(at(40), Broker{2, epoch}) // too soon
 	expect(t, m, 40)
@@ -199,7 +199,7 @@ func TestDecisionsAreSignsOfLife(t *testing.T) {
 	done.ErrorCode, done.BrokerEpoch = 0, 7
 	m.Decided(at(10), 7, reg, done)
 	alive(t, m, 10, 2, 3, 4)
-	m.ApplyImage(at(11), img) // it has not come that far
+	m.ApplyImage(at(11), img) // this image lacks the registration
 	alive(t, m, 11, 2, 3, 4)
 	ok := kmsg.NewPtrBrokerHeartbeatResponse()
 	m.Decided(at(1000), protocol.NoOffset, heartbeat(Broker{2, 1}, 2, false), ok)
@@ -247,7 +247,7 @@ func TestFollowed(t *testing.T) {
 	followed(true)                 // 1 is this broker: it sends no heartbeats
 	beat(Broker{2, 1}, 3, true, 4) // something had come to it
 	followed(false)
-	m.ApplyImage(at(12), fencing(img, 3, true, false)) // out of service: nobody waits for it
+	m.ApplyImage(at(12), fencing(img, 3, true, false)) // the controller does not wait for a fenced broker
 	followed(true)
 
 	// A new leader does not know what moved what: everything up to its image did.

@@ -64,7 +64,8 @@ func TestSessionsAgainstHistory(t *testing.T) {
 				last := lastSign(history, Broker{b.ID, b.Epoch})
 				if due := last.lost || now-last.at >= session; due && !b.Fenced && b.ID != 1 {
 					t.Fatalf("seed %d, %d ms: %d is in service, and was heard of last at %d", seed, now, b.ID, last.at)
-				} else if want := !due && (!last.none || now-last.at < session/graceDivisor); b.ID != 1 && m.Alive(at(now), b.ID) != want {
+				} else if want := !due && (!last.none || now-last.at < session/graceDivisor); b.ID != 1 &&
+					m.Alive(at(now), b.ID) != want {
 					t.Fatalf("seed %d, %d ms: %d is alive: %v", seed, now, b.ID, !want)
 				}
 			}

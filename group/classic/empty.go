@@ -25,8 +25,9 @@ func (s *Groups) Deleted(id string) {
 	delete(s.last, id)
 }
 
-// mayForget tells whether single offsets of a group may be deleted, and which topics are not to be touched. A group with members must be one of consumers, as only of those it
-// is known what they read: NON_EMPTY_GROUP. GROUP_ID_NOT_FOUND if there is no such group.
+// mayForget reports whether single offsets of a group may be deleted, and which topics its members read. A group with
+// members must be a consumer group, because only consumers tell what they read. Any other gets NON_EMPTY_GROUP, and an
+// unknown group gets GROUP_ID_NOT_FOUND.
 func (s *Groups) mayForget(id string) (reads func(topic string) bool, err error) {
 	switch g := s.find(id); {
 	case g == nil:

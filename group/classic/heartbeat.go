@@ -72,8 +72,9 @@ func (s *Groups) MayCommit(now time.Time, req *kmsg.OffsetCommitRequest) error {
 	return nil
 }
 
-// mayCommitInTransaction is MayCommit for offsets that a producer commits for a group (KIP-447). Producers from before say nothing of a member and may do it always. One that does has to be in the
-// generation, whatever the group is about. It is no heartbeat.
+// mayCommitInTransaction is MayCommit for offsets that a producer commits for a group (KIP-447). Older producers name
+// no member, and may always commit. A member that is named must be in the current generation, whatever the group's
+// state. The call does not count as a heartbeat.
 func (s *Groups) mayCommitInTransaction(now time.Time, req *kmsg.TxnOffsetCommitRequest) error {
 	s.now = now
 	g := s.liveGroup(req.Group)

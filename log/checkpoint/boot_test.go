@@ -43,7 +43,8 @@ func TestDamage(t *testing.T) {
 		if err := WriteCorruptRanges(mem, "d", want); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := ReadCorruptRanges(mem.CrashClone(nil, 0), "d"); len(want) > 0 && (err != nil || !reflect.DeepEqual(got, want)) || len(got) != len(want) {
+		if got, err := ReadCorruptRanges(mem.CrashClone(nil, 0), "d"); len(want) > 0 &&
+			(err != nil || !reflect.DeepEqual(got, want)) || len(got) != len(want) {
 			t.Fatalf("%v: %v, %v", want, got, err)
 		}
 	}

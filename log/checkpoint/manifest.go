@@ -50,8 +50,9 @@ type Manifest struct {
 	last    int64 // where the last line begins that was read
 	changes int   // in the file
 	dirs    map[protocol.TopicPartition]protocol.TopicID
-	stale   bool  // a rewrite ran out of descriptors, perhaps after its rename: file may not be the manifest
-	failed  error // after a write that failed, other than for lack of space, nothing is tried again: what is on disk is not known
+	stale   bool // a rewrite ran out of descriptors, perhaps after its rename: file may not be the manifest
+	// failed is the error of a write, other than for lack of space. It ends all writes: the file's content is unknown.
+	failed error
 }
 
 // CreateManifest replaces the manifest in dir by one that lists the given directories, durably, and opens it.

@@ -197,7 +197,8 @@ func parseProducer(b []byte) (protocol.ProducerID, *producer, error) {
 	}
 	if last.LastOffset >= 0 {
 		if last.OffsetDelta < 0 || protocol.Offset(last.OffsetDelta) > last.LastOffset {
-			return 0, nil, fmt.Errorf("%w: producer %d has an offset delta of %d at offset %d", errSnapshot, id, last.OffsetDelta, last.LastOffset)
+			return 0, nil, fmt.Errorf("%w: producer %d has an offset delta of %d at offset %d",
+				errSnapshot, id, last.OffsetDelta, last.LastOffset)
 		}
 		p.push(last)
 	}

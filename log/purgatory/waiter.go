@@ -20,7 +20,8 @@ const (
 
 // Waiter is one parked reply; it lives in its caller's reusable state and must not be copied. The zero value is ready for Start.
 //
-// The order of calls is Start, any number of Offset and Bytes, Arm, and after the Wake (or without waiting for it) Finish; then it may be started again.
+// The order of calls is Start, any number of Offset and Bytes, Arm, and Finish. Finish need not wait for the Wake.
+// After it, the waiter may be started again.
 // Offset conditions are all awaited: one whose list fails is settled, the others go on, so that each partition of a Produce gets its own true answer
 // (Outcome). A failing list of a Bytes condition fires the waiter at once: the reader then reads again and finds the error.
 type Waiter struct {
@@ -31,7 +32,8 @@ type Waiter struct {
 	// state is the exactly-once switch. Its reason is set once, by whoever completes the waiter; the waker is called by whoever adds the second of
 	// reason and armed.
 	state atomic.Uint32
-	// unmet counts the offset conditions still open, plus one for the byte count, plus one for Arm; who takes it to zero completes the waiter.
+	// unmet counts the offset conditions that are still open, plus one for the byte count, plus one for Arm. The
+	// goroutine that takes it to zero completes the waiter.
 	unmet atomic.Int32
 	// short is how many bytes are still missing. Until Arm adds the need it is zero or less.
 	short atomic.Int64
@@ -56,7 +58,8 @@ const (
 	armed      = 0x8
 )
 
-// Start begins to wait: wake is called once after Arm, when a condition of firing holds or the deadline has passed (none if it is the zero time).
+// Start begins to wait. wake is called once after Arm, when the conditions are met or the deadline has passed. The zero
+// time means no deadline.
 func (p *Purgatory) Start(w *Waiter, wake Waker, deadline time.Time) {
 	if w.wake != nil {
 		panic("purgatory: waiter started again before Finish")

@@ -252,7 +252,8 @@ func swapEnd(files *Files, dir string, base protocol.Offset) (next protocol.Offs
 			return 0, err
 		}
 		if c.Header.BaseOffset < next {
-			return 0, &CorruptionError{Name: s.log.name, Position: c.Position, Err: fmt.Errorf("base offset is %d, expected %d or more", c.Header.BaseOffset, next)}
+			return 0, &CorruptionError{Name: s.log.name, Position: c.Position,
+				Err: fmt.Errorf("base offset is %d, expected %d or more", c.Header.BaseOffset, next)}
 		}
 		if !batch.CheckCRC(buf) {
 			return 0, &CorruptionError{Name: s.log.name, Position: c.Position, Err: errCRC}

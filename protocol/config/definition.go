@@ -87,7 +87,8 @@ const Hidden = "***"
 // listenerPrefix begins the name of a broker config that holds for one listener only: listener.name.NAME.CONFIG.
 const listenerPrefix = "listener.name."
 
-// redact copies broker properties for logs. Sensitive values and those of unknown names are hidden: a mistyped password is still a password.
+// redact copies broker properties for logs. It hides sensitive values, and those of unknown names, because a password
+// under a mistyped name is still a password.
 func redact(properties map[string]string) map[string]string {
 	out := make(map[string]string, len(properties))
 	for name, value := range properties {

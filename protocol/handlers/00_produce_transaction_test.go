@@ -57,7 +57,8 @@ func TestProduceAddsOrVerifiesPartitions(t *testing.T) {
 		addProduce(req, "t", 1, inTransaction(7))
 		addProduce(req, "t", 2, inTransaction(7)) // led by nobody here
 		resp := ask[*kmsg.ProduceResponse](c, v, req)
-		want := []Verification{{TransactionalID: "tx", ProducerID: 7, ProducerEpoch: 3, Add: v >= 12, Partitions: []protocol.TopicPartition{{Topic: "t", Partition: 0}, {Topic: "t", Partition: 1}}}}
+		want := []Verification{{TransactionalID: "tx", ProducerID: 7, ProducerEpoch: 3, Add: v >= 12,
+			Partitions: []protocol.TopicPartition{{Topic: "t", Partition: 0}, {Topic: "t", Partition: 1}}}}
 		if got := e.told(); !reflect.DeepEqual(got, want) {
 			t.Errorf("v%d: asked %+v, want %+v", v, got, want)
 		}
@@ -68,7 +69,8 @@ func TestProduceAddsOrVerifiesPartitions(t *testing.T) {
 		if got := resp.Topics[0].Partitions[0].ErrorCode; got != first || b.p0.state().appends != 0 {
 			t.Errorf("v%d: code %d, want %d", v, got, first)
 		}
-		if got := resp.Topics[1].Partitions[0].ErrorCode; got != 0 || b.p1.state().appends != 1 || b.p1.state().proof != (log.AppendOptions{CallerFlushes: true, Guard: 8, TransactionV2: v >= 12}) {
+		if got := resp.Topics[1].Partitions[0].ErrorCode; got != 0 || b.p1.state().appends != 1 ||
+			b.p1.state().proof != (log.AppendOptions{CallerFlushes: true, Guard: 8, TransactionV2: v >= 12}) {
 			t.Errorf("v%d: code %d, appended with %+v", v, got, b.p1.state().proof)
 		}
 		if got := resp.Topics[2].Partitions[0].ErrorCode; got == 0 {

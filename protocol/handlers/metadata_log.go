@@ -38,7 +38,8 @@ type metadataFetch struct {
 // wantsMetadata tells whether a node asks for the metadata's log, and from where.
 func (f *fetchCall) wantsMetadata() (p wire.FetchPartition, ok bool) {
 	s := &f.scanner
-	if f.h.Metadata == nil || s.Topics != 1 || s.AllPartitions != 1 || f.c.Version < snapshotsSince || s.SessionEpoch > wire.InitialSessionEpoch || f.h.scopeOf(f.c) != nodesOnly {
+	if f.h.Metadata == nil || s.Topics != 1 || s.AllPartitions != 1 || f.c.Version < snapshotsSince ||
+		s.SessionEpoch > wire.InitialSessionEpoch || f.h.scopeOf(f.c) != nodesOnly {
 		return p, false
 	}
 	name, id, _ := s.NextTopic()

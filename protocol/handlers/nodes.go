@@ -65,10 +65,13 @@ func nodeTable() []row {
 	return []row{
 		direct(peer.KeyHello, ours(peer.KeyHello), everywhere, firstFrame, later, open("proves who calls"), (*Handlers).hello).when(hasNodes),
 		direct(peer.KeyRaft, ours(peer.KeyRaft), nodesOnly, raftFrame, now, open(proved), (*Handlers).raft).when(hasNodes),
-		direct(peer.KeyForward, ours(peer.KeyForward), nodesOnly, forwardFrame, later, open(proved), (*Handlers).forward).when(hasNodes),
+		direct(peer.KeyForward, ours(peer.KeyForward), nodesOnly, forwardFrame, later, open(proved),
+			(*Handlers).forward).when(hasNodes),
 		direct(peer.KeyJoin, ours(peer.KeyJoin), nodesOnly, joinFrame, later, open(proved), (*Handlers).join).when(hasNodes),
-		direct(peer.KeyCommitted, ours(peer.KeyCommitted), nodesOnly, committedFrame, later, open(proved), (*Handlers).committed).when(hasNodes),
-		direct(peer.KeyReplicate, ours(peer.KeyReplicate), nodesOnly, replicateFrame, later, open(proved), (*Handlers).replicate).when(hasNodes),
+		direct(peer.KeyCommitted, ours(peer.KeyCommitted), nodesOnly, committedFrame, later, open(proved),
+			(*Handlers).committed).when(hasNodes),
+		direct(peer.KeyReplicate, ours(peer.KeyReplicate), nodesOnly, replicateFrame, later, open(proved),
+			(*Handlers).replicate).when(hasNodes),
 		relayed(peer.KeyPointers),
 		direct(peer.KeyCatalog, ours(peer.KeyCatalog), nodesOnly, catalogFrame, later, open(proved),
 			(*Handlers).catalog).when(hasCatalog),
@@ -88,7 +91,8 @@ func nodeTable() []row {
 // kafkasNodeTable is the keys that Apache Kafka's nodes use among themselves. They stand in ApiVersions' answers to nodes only.
 func kafkasNodeTable() []row {
 	return []row{
-		api(upTo(0, 1), nodesOnly, firstFrame, now, open("a node of the cluster, which has proved it"), fetchSnapshot).when(hasMetadata),
+		api(upTo(0, 1), nodesOnly, firstFrame, now, open("a node of the cluster, which has proved it"),
+			fetchSnapshot).when(hasMetadata),
 		fromNodes(upTo(0, 4), brokerRegistration).when(hasNodes),
 		fromNodes(upTo(0, 2), brokerHeartbeat).when(hasNodes),
 		fromNodes(upTo(0, 0), allocateProducerIDs).when(hasNodes),

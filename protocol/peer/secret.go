@@ -29,7 +29,8 @@ func MintSecret() string {
 	return base64.RawURLEncoding.EncodeToString(b[:])
 }
 
-// ParseSecret reads the text of a secret: white space around it does not count. errSecret: it is shorter than 16 characters or longer than 1024, or has more than one line.
+// ParseSecret reads the text of a secret, without the white space around it. It returns errSecret if the secret is
+// shorter than 16 characters, longer than 1024, or has more than one line.
 func ParseSecret(text string) (Secret, error) {
 	text = strings.TrimSpace(text)
 	switch {

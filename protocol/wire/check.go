@@ -11,9 +11,10 @@ import (
 // but Kafka reads no such string, and kmsg writes none.
 const MaxString = math.MaxInt16
 
-// Check walks the body of a request by its key's schema: every length and count must fit into what is left, every section of tags keep within maxTags and maxTagBytes,
-// and nothing be null that may not be. allocates is what kmsg will allocate to decode it, in bytes, never less.
-// What is left over counts for nothing, as in Apache Kafka: librdkafka leaves three bytes behind when it asks for the Metadata of all topics.
+// Check walks the body of a request by its key's schema. Every length and count must fit into the rest of the body,
+// every section of tags must keep within maxTags and maxTagBytes, and only nullable fields may be null. allocates is an
+// upper bound of the bytes that kmsg will allocate to decode the body. Check ignores trailing bytes, as Apache Kafka
+// does: librdkafka sends three when it asks for the Metadata of all topics.
 // Check allocates nothing; its work is linear in the body and its depth is that of the schema.
 func Check(key, version int16, body []byte) (allocates int, err error) {
 	if version < 0 || version > MaxVersion(key) {

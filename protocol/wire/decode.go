@@ -8,8 +8,8 @@ import (
 
 // Decode fills req from the body of a request of the given version: Check first, then kmsg. Slices of bytes in req alias body; strings do not.
 //
-// errMalformed: the body does not follow the schema. errTooLarge: kmsg would allocate more than max(4 * len(body), 4 MiB) for it.
-// ErrUnsupported: no schema for this version.
+// It returns errMalformed if the body does not follow the schema, errTooLarge if kmsg would allocate more than max(4 *
+// len(body), 4 MiB) for it, and ErrUnsupported if this version has no schema.
 func Decode(req kmsg.Request, version int16, body []byte) (err error) {
 	allocates, err := Check(req.Key(), version, body)
 	if err != nil {

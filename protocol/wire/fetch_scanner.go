@@ -81,7 +81,8 @@ type FetchPartition struct {
 	HighWatermark      protocol.Offset // a follower's; UnknownHighWatermark where it does not tell
 }
 
-// Reset starts on a body. The scanner and what it hands out alias it. ErrUnsupported or errMalformed leave a scanner without topics.
+// Reset starts on a body. The scanner and its results alias the body. After ErrUnsupported or errMalformed, the scanner
+// has no topics.
 func (s *FetchScanner) Reset(version int16, body []byte) error {
 	*s = FetchScanner{version: version, ReplicaID: protocol.NoBroker, ReplicaEpoch: -1, SessionEpoch: FinalSessionEpoch}
 	if version < minFetchVersion || version > maxFetchVersion {

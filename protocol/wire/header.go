@@ -17,8 +17,9 @@ const (
 	keyAPIVersions = 18
 )
 
-// ParseHeader reads a request's header off the front of frame (without its four bytes of length) and returns the body behind it. Both alias frame. Tags of the header are
-// stepped over within maxTags and maxTagBytes. It neither allocates nor judges: an unknown key or version is left to the caller, and its header is read as one without tags.
+// ParseHeader reads a request's header from the front of frame (without its four bytes of length) and returns the body
+// behind it. Both alias frame. It skips the header's tags, within maxTags and maxTagBytes, and does not allocate. It
+// leaves an unknown key or version to the caller, and reads such a header as one without tags.
 //
 // An ApiVersions request newer than any version known here always succeeds once its first eight bytes are there, as the handler must still be able to answer
 // UNSUPPORTED_VERSION in the layout of version 0 (KIP-511); its client id and body are empty when they make no sense.

@@ -40,7 +40,8 @@ type ProduceScanner struct {
 	inTopic    bool
 }
 
-// Reset starts on a body. The scanner and what it hands out alias it. ErrUnsupported or errMalformed leave a scanner without topics.
+// Reset starts on a body. The scanner and its results alias the body. After ErrUnsupported or errMalformed, the scanner
+// has no topics.
 func (s *ProduceScanner) Reset(version int16, body []byte) error {
 	*s = ProduceScanner{version: version}
 	if version < 0 || version > maxProduceVersion {
