@@ -55,7 +55,7 @@ func (ld loader) loadArrivals(segs []*segment.Segment, end protocol.Offset) erro
 		if covered > s.Base() { // the segment's first timestamp belongs to an earlier span
 			a.FirstMs = min(spans[len(spans)-1].LastMs, a.LastMs)
 		}
-		a.LateMs = lateMs
+		a.LateMs = min(unsavedLateMs(lateMs), a.LastMs)
 		spans, isAhead = append(spans, arrivalSpan{next, a}), isAhead || a.LastMs > nowMs()
 	}
 	l.arrivals.reset(spans, n < len(stored) || n < len(spans))
@@ -97,6 +97,9 @@ func (ld loader) estimateArrival(s *segment.Segment, active bool) (Arrival, erro
 // slowClockMs is more than a busy producer's batches are late.
 const slowClockMs = 5000
 
+// unsavedLateMs returns how late a batch can be without an urgent save, given the largest LateMs in the file.
+func unsavedLateMs(savedMs int64) int64 { return 2 * savedMs }
+
 // arrivalFile keeps a log's ottla-arrivals up to date.
 type arrivalFile struct {
 	log *Log
@@ -105,7 +108,7 @@ type arrivalFile struct {
 // noteLateness has the file saved soon if a batch is much later than all that it knows of. A load after a crash would
 // otherwise trust the timestamps of a slow clock. The caller holds Log.mu.
 func (af arrivalFile) noteLateness(a Arrival) {
-	if t := &af.log.arrivals; a.LateMs > max(slowClockMs, 2*t.savedLateMs) && af.log.tp != metadataLog {
+	if t := &af.log.arrivals; a.LateMs > unsavedLateMs(t.savedLateMs) && af.log.tp != metadataLog {
 		t.savedLateMs = a.LateMs
 		t.isUrgent.Store(true)
 	}

@@ -134,6 +134,23 @@ func TestACrashBeforeArrivalsAreSavedTrustsNoTimestamp(t *testing.T) {
 	}
 }
 
+func TestACrashMakesNoRecordOfASlowClockArriveEarlier(t *testing.T) {
+	for _, c := range []struct{ firstMs, secondMs int64 }{{hourMs, hourMs + 30_000}, {0, 4000}} {
+		synctest.Test(t, func(t *testing.T) {
+			l := openAging(t, vfs.NewMem())
+			l.write(nowMs()-c.firstMs, 0)
+			l.store.retain()
+			time.Sleep(time.Minute)
+			arrivedMs := nowMs()
+			l.write(arrivedMs-c.secondMs, 0)
+			saveArrivals([]*Log{l.Log}, func(l *Log) bool { return l.arrivals.isUrgent.Load() }) // as the housekeeper does
+			if got := l.crashed().Arrival(1, 2).of(arrivedMs - c.secondMs); got < arrivedMs {
+				t.Errorf("%+v: the arrival is %d ms early", c, arrivedMs-got)
+			}
+		})
+	}
+}
+
 func TestRecordsOfAnEarlierReleaseStayAsLongAsTheirTimestampsSay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := openAging(t, vfs.NewMem())
