@@ -3,7 +3,9 @@ package iceberg
 // The events in this file have the shapes that Debezium 3.8 sends for PostgreSQL 18.
 
 import (
+	"encoding/base64"
 	"fmt"
+	"math/big"
 	"strings"
 	"testing"
 
@@ -98,6 +100,45 @@ func TestTheNullAfterAHugeNumericIsUnconfirmed(t *testing.T) {
 		c.updateTwice("huge", "small")
 		c.expectSizes("v", map[string]string{"huge": "0 v", "small": "0"})
 	})
+}
+
+func TestThePlaceholderOfAnArrayOfNumericsReplacesNoValue(t *testing.T) {
+	const decimal = `{"type":"bytes","name":"org.apache.kafka.connect.data.Decimal",` +
+		`"parameters":{"scale":"2","connect.decimal.precision":"%d"}}`
+	const variable = `{"type":"struct","name":"io.debezium.data.VariableScaleDecimal",` +
+		`"fields":[{"field":"scale","type":"int32"},{"field":"value","type":"bytes"}]}`
+	for _, form := range []struct {
+		items, element string
+		factor         int64
+	}{
+		{fmt.Sprintf(decimal, 10), `%q`, 100}, {fmt.Sprintf(decimal, 50), `%q`, 100},
+		{variable, `{"scale":0,"value":%q}`, 1},
+	} {
+		arrayOf := func(numbers string) string {
+			var elements []string
+			for _, n := range numbers {
+				unscaled := big.NewInt(int64(n) * form.factor).Bytes()
+				elements = append(elements, fmt.Sprintf(form.element, base64.StdEncoding.EncodeToString(unscaled)))
+			}
+			return "[" + strings.Join(elements, ",") + "]"
+		}
+		withConnectors(t, `"type":"array","items":`+form.items, func(c connector) {
+			c.send("unchanged", "c", arrayOf("abc"))
+			c.send("changed", "c", arrayOf("abc"))
+			c.flush()
+			c.send("unchanged", "u", arrayOf(debeziumPlaceholder))
+			c.send("changed", "u", arrayOf(strings.ToUpper(debeziumPlaceholder)))
+			c.flush()
+			_, rows := c.mainRows()
+			got := map[string]int{}
+			for _, row := range rows {
+				got[string(row["key"].Bytes)] = len(row["v"].Items)
+			}
+			if got["unchanged"] != 3 || got["changed"] != len(debeziumPlaceholder) {
+				c.Errorf("%s: the arrays have the lengths %v", form.items, got)
+			}
+		})
+	}
 }
 
 func TestAnUpdateOfThePrimaryKeyLeavesItsNullsUnconfirmed(t *testing.T) {

@@ -2,6 +2,7 @@ package connect
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -52,10 +53,23 @@ func IsUnavailable(v *typed.Value) bool {
 	return found
 }
 
-// isByte takes an integer, a double, a whole decimal or JSON text.
+// isByte takes an integer, a double, or a decimal of any scale: unscaled, in base64, as text or in a struct.
 func isByte(v typed.Value, b byte) bool {
-	isDecimal := len(v.Bytes) == 1 && v.Bytes[0] == b
-	return v.Int == int64(b) || v.Float() == float64(b) || isDecimal || string(v.Bytes) == strconv.Itoa(int(b))
+	if v.Int == int64(b) || v.Float() == float64(b) {
+		return true
+	}
+	if len(v.Bytes) == 0 || len(v.Bytes) > maxPlaceholderBytes {
+		return slices.ContainsFunc(v.Items, func(item typed.Value) bool { return isByte(item, b) })
+	}
+	isScaled := func(digits []byte) bool {
+		zeros, ok := bytes.CutPrefix(digits, []byte(strconv.Itoa(int(b))))
+		return ok && len(bytes.Trim(zeros, ".0")) == 0
+	}
+	if isScaled(v.Bytes) || isScaled(typed.AppendDigits(nil, v.Bytes)) {
+		return true
+	}
+	unscaled, err := base64.StdEncoding.AppendDecode(nil, v.Bytes)
+	return err == nil && len(unscaled) > 0 && isScaled(typed.AppendDigits(nil, unscaled))
 }
 
 func isPlaceholderText(text []byte) bool {
