@@ -389,6 +389,34 @@ func TestARedriveWithoutLanesSendsTheLettersOfEveryPartition(t *testing.T) {
 	})
 }
 
+// markless stands for a leader that answers a request to mark letters without the marks.
+type markless struct{ net.Conn }
+
+func (c markless) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	copy(b, bytes.ReplaceAll(b[:n], []byte(`"finished":`), []byte(`"whatever":`)))
+	return n, err
+}
+
+func TestARedriveFailsIfTheLeaderDoesNotMarkTheLetters(t *testing.T) {
+	withLetters(t, func(r *redriveTest) {
+		dial := r.client(r.T).OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
+		cl := r.client(r.T, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dial(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return markless{conn}, nil
+		}))
+		_, err := groupadmin.Redrive(r.Context(), cl, "q", groupadmin.RedriveOptions{})
+		if err == nil || !strings.Contains(err.Error(), "has not marked the dead letters") {
+			r.Errorf("the redrive ended with %v", err)
+		}
+		r.run(r.client(r.T), groupadmin.RedriveOptions{})
+		r.expectEachOnce()
+	})
+}
+
 func TestTheProducerIDOfARedriveIsOnlyForItsQueue(t *testing.T) {
 	withLetters(t, func(r *redriveTest) {
 		for named, want := range map[string]error{"q": nil, "other": kerr.InvalidRecord, "": kerr.InvalidRecord} {
