@@ -69,8 +69,9 @@ type timestamp struct {
 
 type timestamps map[recordKey]timestamp
 
-// findAges fills in the age of each lag whose records are set. It reads only the timestamps that
-// cached lacks or has had for too long, and returns those that it used: the next call's cache.
+// findAges fills in the age of each lag whose records are set, and clears the records of one that has caught up.
+// It reads only the timestamps that cached lacks or has had for too long, and returns those that it used: the next
+// call's cache.
 func (c *Coordinator) findAges(ctx context.Context, lags []groupLag, cached timestamps, now time.Time) timestamps {
 	var missing, stale, tiered []*groupLag
 	found := timestamps{}
@@ -116,7 +117,7 @@ func (c *Coordinator) findAges(ctx context.Context, lags []groupLag, cached time
 		l := &lags[n]
 		l.age = Unknown
 		if l.skipEmpty(found); l.caughtUp() {
-			l.age = 0
+			l.records, l.age = 0, 0
 		} else if t, ok := found[l.firstUnread()]; ok && l.records > 0 && t.ms != protocol.NoTimestamp {
 			l.age = max(now.Sub(time.UnixMilli(t.ms)), 0) // a producer's clock may be ahead
 		}

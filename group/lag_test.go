@@ -346,7 +346,7 @@ func TestLagInSecondsFindsLargeBatchesAndSkipsCompactedRecords(t *testing.T) {
 			b.commit("g", n, 1)
 		}
 		b.expect(map[string]float64{
-			"records g 0 t": 1, "records g 1 t": 1, "records g 2 t": 1, "records g 3 t": 8, "records g 4 t": 7,
+			"records g 0 t": 1, "records g 1 t": 1, "records g 2 t": 1, "records g 3 t": 8, "records g 4 t": 0,
 			"seconds g 0 t": 999, "seconds g 1 t": 999, "seconds g 2 t": 999, "seconds g 3 t": 992,
 			"seconds g 4 t": 0,
 		})

@@ -28,7 +28,7 @@ func (p *fakePartition) finish(commit bool) {
 	p.batches, p.end, p.open = append(p.batches, b.Build(nil)), p.end+1, 0
 }
 
-func TestLagInSecondsCountsOnlyWhatAConsumerCanBeGiven(t *testing.T) {
+func TestLagCountsOnlyWhatAConsumerCanBeGiven(t *testing.T) {
 	for _, leader := range []protocol.BrokerID{0, 1} {
 		for _, localStart := range []protocol.Offset{0, 100} {
 			b := newLagBench(t, leader)
@@ -37,7 +37,8 @@ func TestLagInSecondsCountsOnlyWhatAConsumerCanBeGiven(t *testing.T) {
 			expect := func(when string, seconds float64) {
 				t.Helper()
 				got := b.scrape()
-				if got["seconds g 0 t"] != seconds || got["complete"] != 1 {
+				hasLag := got["records g 0 t"] > 0
+				if got["seconds g 0 t"] != seconds || got["complete"] != 1 || hasLag != (seconds > 0) {
 					t.Errorf("leader %d, local start %d, %s: %v, want %v s", leader, localStart, when, got, seconds)
 				}
 			}

@@ -13,7 +13,8 @@ var (
 	lagLabels = []string{"group", "topic", "partition"}
 
 	lagRecords = prometheus.NewDesc("ottla_group_lag_records",
-		"Consumer lag in records: the high watermark minus the group's committed offset.", lagLabels, nil)
+		"Consumer lag in records: the high watermark minus the group's committed offset, or 0 if no record is unread.",
+		lagLabels, nil)
 	lagSeconds = prometheus.NewDesc("ottla_group_lag_seconds",
 		"Consumer lag in seconds: the age of the group's first unread record, or 0 if there is none. "+
 			"Markers, aborted and redriven records do not count.", lagLabels, nil)

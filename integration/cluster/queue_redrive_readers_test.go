@@ -133,7 +133,7 @@ func (n *node) valuesFrom(t *testing.T, from, end int64) (values string) {
 	return values
 }
 
-func TestAGroupDoesNotLagInTimeBehindRedrivenRecords(t *testing.T) {
+func TestAGroupDoesNotLagBehindRedrivenRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newDisklessRig(t, 1, "share.coordinator.state.topic.num.partitions", "1")
 		n := r.nodes[0]
@@ -149,6 +149,7 @@ func TestAGroupDoesNotLagInTimeBehindRedrivenRecords(t *testing.T) {
 		if at, known := times[protocol.TopicPartition{Topic: "t"}]; err != nil || !known || !at.IsZero() {
 			t.Errorf("the first unread record is from %v (known: %t): %v", at, known, err)
 		}
+		same(t, "the lag in records", lags[0].Lag.Total(), int64(0))
 	})
 }
 

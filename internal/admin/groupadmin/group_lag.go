@@ -47,6 +47,7 @@ const unreadTimeout = 3 * time.Second
 // FirstUnread fetches one record from each partition on which the group lags. As for the lag metrics, the
 // records of an open transaction count, and aborted ones do not. A partition that returns none in time, or that
 // the caller may not read, is left out. If ctx ends first, the times found so far are returned with its error.
+// It sets the lag in l to 0 where nothing is left to read: some clients commit no offset beyond their last record.
 func FirstUnread(ctx context.Context, newClient ClientFactory, l *kadm.DescribedGroupLag) (UnreadTimes, error) {
 	s := unreadSearch{newClient: newClient, lag: l.Lag, times: UnreadTimes{}}
 	from := map[protocol.TopicPartition]int64{}
@@ -62,6 +63,12 @@ func FirstUnread(ctx context.Context, newClient ClientFactory, l *kadm.Described
 		var err error
 		if from, err = s.read(ctx, from, committed); err != nil {
 			return nil, err
+		}
+	}
+	for tp, at := range s.times {
+		if p := l.Lag[tp.Topic][tp.Partition]; at.IsZero() {
+			p.Lag = 0
+			l.Lag[tp.Topic][tp.Partition] = p
 		}
 	}
 	return s.times, ctx.Err()
