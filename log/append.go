@@ -203,6 +203,9 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 		}
 	}
 	if h.HasProducer() && !h.Attributes.Control() {
+		if l.mayOvertake(h, &o) {
+			return ErrMayOvertake
+		}
 		verdict, original, err := l.producers.Check(h, o.proof())
 		if err != nil {
 			return err

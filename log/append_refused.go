@@ -3,13 +3,30 @@ package log
 import (
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/log/batch"
 	"ottla/log/producer"
+	"ottla/protocol"
 )
 
 // mayBeStored reports whether a batch that has failed its validation with a Checker is intact and idempotent.
 func mayBeStored(refusal error, h *batch.Header, info *AppendInfo) bool {
 	return h.HasProducer() && (len(info.RecordErrors) > 0 || errors.Is(refusal, batch.ErrUndecided))
+}
+
+// ErrMayOvertake makes a producer go back to its oldest unanswered batch.
+var ErrMayOvertake = protocol.Errorf(kerr.NotLeaderForPartition, "send the oldest unanswered batch again")
+
+// mayOvertake reports whether an earlier batch of an unknown producer may be yet to come. The log would take h at any
+// sequence, and then refuse that batch as out of order. The caller holds mu.
+func (l *Log) mayOvertake(h *batch.Header, o *AppendOptions) bool {
+	inDoubt := o.FollowsRefused || o.HadOtherLeader
+	if !inDoubt || h.BaseSequence <= 0 || l.producers.Knows(h.ProducerID) {
+		return false
+	}
+	isRepeat := !l.producers.PostponeFirst(h)
+	return !isRepeat || o.FollowsRefused // a repeat shows nothing if the earlier batch has been refused again since
 }
 
 // HasBatch reports whether this replica would take a client's batch for a retry of one that it has.

@@ -46,6 +46,8 @@ type AppendOptions struct {
 	StrictProducerLimit bool
 	// FollowsRefused says that an earlier batch of the producer was refused, and may still come again.
 	FollowsRefused bool
+	// HadOtherLeader says that an earlier batch of the producer may still be unanswered at another broker.
+	HadOtherLeader bool
 	// RestartsAt lets a producer go on at any sequence in a restored topic; see producer.Proof.
 	RestartsAt protocol.Offset
 

@@ -4,7 +4,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log"
-	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -29,22 +28,13 @@ func (p *Partition) Append(records []byte, acks int16, o log.AppendOptions, info
 	} else if closing.Drained || !p.continuesTransaction(records) {
 		return p.closed()
 	}
-	// An earlier batch of this producer was refused, and its retry must not find a later batch ahead of it.
-	if o.FollowsRefused && !p.flags.has(belowMinISR) && p.mayOvertakeRefused(records) {
-		return errMayOvertake
-	}
+	o.HadOtherLeader = epoch > 0 && o.Origin == log.Client
 	// Another topic may have had this name, or a restored one is about to take it. The producer may have counted
 	// its sequences in that other topic.
 	if u := p.undo.Load(); u != nil {
 		return p.appendRestored(u, epoch, records, acks, o, info)
 	}
 	return p.appendIn(epoch, records, acks, o, info) // the normal case
-}
-
-// mayOvertakeRefused is mayOvertake for a producer whose sequences the log does not check yet.
-func (p *Partition) mayOvertakeRefused(records []byte) bool {
-	var h batch.Header
-	return batch.ParseHeader(records, &h) == nil && !p.log.KnowsProducer(h.ProducerID) && p.mayOvertake(&h)
 }
 
 // appendIn appends in a leader epoch, or in a later one of the same leadership if that has begun meanwhile.

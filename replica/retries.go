@@ -157,7 +157,7 @@ func (p *Partition) appendRestored(
 		return err
 	}
 	if producerEpoch == protocol.NoProducerEpoch && p.mayOvertake(&h) {
-		return errMayOvertake
+		return log.ErrMayOvertake
 	}
 	if len(latest) == 0 || !batch.CheckCRC(whole) {
 		return p.appendIn(epoch, records, acks, o, info)
@@ -184,7 +184,7 @@ func (p *Partition) appendRestored(
 	takesAnySequence := o.RestartsAt > 0 || last.ProducerID&RestoredProducerBit != 0
 	isNext := h.ProducerEpoch == last.ProducerEpoch && h.BaseSequence == last.LastSequence()+1
 	if takesAnySequence && !isNext && p.mayOvertake(&h) {
-		return errMayOvertake
+		return log.ErrMayOvertake
 	}
 	err = p.appendIn(epoch, records, acks, o, info)
 	if err == nil && mayRepeat && !info.Duplicate {
@@ -192,8 +192,6 @@ func (p *Partition) appendRestored(
 	}
 	return err
 }
-
-var errMayOvertake = protocol.Errorf(kerr.NotLeaderForPartition, "send the oldest unanswered batch again")
 
 // mayOvertake takes a batch whose predecessor the partition lacks. That may have gone to another topic of the name, or
 // to none, and still be unanswered. Its retry would then be out of order. So the batch is refused until its producer
