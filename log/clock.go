@@ -27,9 +27,9 @@ var (
 	systemClock  clockSteps
 )
 
-// SteppedMs returns how far the clock has been set forward in the last periodMs, or 0. A record that seems to be that
+// steppedMs returns how far the clock has been set forward in the last periodMs, or 0. A record that seems to be that
 // much older than periodMs may be younger than periodMs.
-func SteppedMs(periodMs int64) int64 {
+func steppedMs(periodMs int64) int64 {
 	now := time.Now()
 	uptime := now.Sub(processStart)
 	return systemClock.steppedMs(uptime, now.Round(0).Sub(processStart)-uptime, periodMs)
@@ -61,5 +61,5 @@ func elapsedMs(nowMs, thenMs int64) int64 {
 	if age <= minClockStep.Milliseconds() { // spares each replicated append the lock
 		return age
 	}
-	return max(0, age-SteppedMs(age))
+	return max(0, age-steppedMs(age))
 }

@@ -181,7 +181,7 @@ func (r retention) expired(segs []*segment.Segment, c *Config, heldFrom protocol
 	limit = min(limit, max(heldFrom, start))
 	bySize, tooOld := c.Delete && c.RetentionBytes >= 0, protocol.Offset(0)
 	if c.Delete && c.RetentionMs >= 0 {
-		tooOld = l.MayExpire(min(r.olderThan(segs, now-c.RetentionMs-SteppedMs(c.RetentionMs)), limit))
+		tooOld = l.MayExpire(min(r.olderThan(segs, l.Downtime().ExpiredBeforeMs(now, c.RetentionMs)), limit))
 	}
 	var kept int64 // bytes of the segments after s
 	if bySize {

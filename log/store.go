@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/log/checkpoint"
 	"ottla/log/compact"
 	"ottla/log/segment"
 	"ottla/log/vfs"
@@ -102,6 +103,7 @@ type Store struct {
 	config atomic.Pointer[Config] // see shared
 	ended  sync.Once              // closes dead
 	before protocol.BrokerEpoch   // see Previous
+	clock  checkpoint.Clock       // as of the opening
 
 	mu        sync.Mutex
 	logs      map[protocol.TopicPartition]*Log
@@ -159,7 +161,7 @@ func OpenStore(o StoreOptions) (*Store, error) {
 		s.unlock()
 		return nil, err
 	}
-	s.before = s.previous()
+	s.before, s.clock = s.previous(), runningAt(s.readClock(), nowMs())
 	s.metrics.observe(s)
 	if s.metrics != nil {
 		watch.Syncs = s.observeSync

@@ -17,7 +17,6 @@ import (
 	"ottla/internal/iceberg/export"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/registry/typed"
-	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -29,6 +28,7 @@ type layout struct {
 	level7 bool // brokers of that release may still write the table
 	// followsJSON, in the mode schema, stands for the config's value json.
 	followsJSON, mayWiden, marksGaps bool
+	expiredBeforeMs                  int64 // set during a round
 }
 
 func layoutOf(img *image.Image, id protocol.TopicID) layout {
@@ -125,7 +125,7 @@ func (l layout) request(base *version) export.Request {
 		r.MainPartitioning, r.SidePartitioning = partitioningOf(base.main, age), partitioningOf(base.side, age)
 	}
 	if l.RetentionMs >= 0 {
-		r.ExpiredBeforeMs = time.Now().UnixMilli() - l.RetentionMs - log.SteppedMs(l.RetentionMs)
+		r.ExpiredBeforeMs = l.expiredBeforeMs
 	}
 	return r
 }

@@ -88,6 +88,7 @@ func (p *Parts) Open(store Store) (*Service, error) {
 		p.OnClose(feature.Closing(catalog.Close))
 	}
 	o.Jobs, o.FileBytes = tableBudget(runtime.GOMAXPROCS(0), p.Budgets.Memory.Limit)
+	o.Downtime = p.Logs.Downtime()
 	service := New(o)
 	calls = p.OpenRelay("tables", relay.Options{
 		Key: peer.KeyTables, Handle: service.Serve, CallTime: exportTimeout,

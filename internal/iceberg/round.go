@@ -92,6 +92,7 @@ func (c *committer) advance(ctx context.Context, img *image.Image, base *version
 func (c *committer) planAndCommit(ctx context.Context, img *image.Image, d *draft) outcome {
 	base := d.base
 	l := layoutOf(img, c.id)
+	l.expiredBeforeMs = c.s.o.Downtime.ExpiredBeforeMs(time.Now().UnixMilli(), l.RetentionMs)
 	err := c.collect(ctx, img, l, d)
 	if err == nil {
 		err = c.widenIfProposed(ctx, d)

@@ -17,6 +17,7 @@ import (
 	"ottla/internal/iceberg/export"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/meta/iceberg/state"
+	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -48,6 +49,7 @@ type Options struct {
 	Logger *slog.Logger
 	// Registered is closed once the broker may write the store. A round before that would count as a failure.
 	Registered <-chan struct{}
+	Downtime   log.Downtime
 }
 
 // Service is a broker's part in all tables. It has no goroutine until the cluster has one.

@@ -12,7 +12,6 @@ import (
 	"ottla/internal/iceberg/export"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/iceberg/upsert"
-	"ottla/log"
 )
 
 // mergeWait is how long a commit waits for the merges of other tables, before it goes without its own.
@@ -23,11 +22,11 @@ const mergeWait = 5 * time.Second
 const unknownAge = 0
 
 // expiry lets rows stay an eighth longer, and a day at most, so that a file is not rewritten at every commit.
-func (l layout) expiry(now time.Time) table.Expiry {
-	if l.RetentionMs < 0 || l.RetentionMs > now.UnixMilli() {
+func (l layout) expiry() table.Expiry {
+	if l.RetentionMs < 0 || l.expiredBeforeMs < 0 {
 		return table.Expiry{}
 	}
-	beforeMs := now.UnixMilli() - l.RetentionMs - log.SteppedMs(l.RetentionMs)
+	beforeMs := l.expiredBeforeMs
 	return table.Expiry{Before: 1000 * beforeMs, Due: 1000 * (beforeMs - min(l.RetentionMs/8, 24*time.Hour.Milliseconds()))}
 }
 
@@ -47,7 +46,7 @@ func (c *committer) upkeepBoth(ctx context.Context, l layout, d *draft) (err err
 
 // expiresMore reports whether the draft expires rows, and leaves some that are due.
 func (d *draft) expiresMore(l layout) bool {
-	due := l.expiry(d.main.Now).Due
+	due := l.expiry().Due
 	return (!d.main.Overwrite.Empty() && d.next.oldest.main < due) || (!d.side.Overwrite.Empty() && d.next.oldest.side < due)
 }
 
@@ -60,7 +59,7 @@ func (c *committer) upkeep(ctx context.Context, l layout, t *table.Table, change
 			*oldest = min(*oldest, first)
 		}
 	}()
-	expiry := l.expiry(change.Now)
+	expiry := l.expiry()
 	expires := *oldest < expiry.Due && !t.Moved()
 	if c.faults.merge.backingOff() || (!expires && !t.WantsMerge(change.Now)) {
 		return nil

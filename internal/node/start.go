@@ -183,6 +183,7 @@ func (n *Node) openStore(context.Context) error {
 		return err
 	}
 	n.host.Run("log store", store.Run)
+	n.host.Run("uptime", store.NoteUptime)
 	return nil
 }
 

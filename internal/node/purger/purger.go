@@ -17,7 +17,6 @@ import (
 	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
 	"ottla/internal/meta/trash"
-	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/handlers"
@@ -83,7 +82,9 @@ func (p *purger) purge(ctx context.Context, img *image.Image) error {
 		return nil
 	}
 	keepMs := img.TrashMs(h.SettingsIn(img))
-	expired := all[0].Trashed.Age(time.Now()).Milliseconds()-log.SteppedMs(keepMs) >= keepMs
+	now := time.Now()
+	maxAgeMs := now.UnixMilli() - h.Logs.Downtime().ExpiredBeforeMs(now.UnixMilli(), keepMs)
+	expired := all[0].Trashed.Age(now).Milliseconds() >= maxAgeMs
 	if (expired || len(all) > trash.MaxTopics) && img.FirstUnfenced() == h.ID {
 		if err := h.Decide(ctx, trash.Change{Request: trash.Request{Action: trash.Expire}}.Envelope()); err != nil {
 			return err

@@ -42,10 +42,10 @@ func (p *Partition) retainedFrom(c *log.Config, limit protocol.Offset, now time.
 		return 0
 	}
 	var tooOld protocol.Offset
-	steadyNowMs := now.UnixMilli() - log.SteppedMs(c.RetentionMs)
+	beforeMs := s.log.Downtime().ExpiredBeforeMs(now.UnixMilli(), c.RetentionMs)
 	for i := range s.entry.Ranges {
 		r := &s.entry.Ranges[i]
-		if c.RetentionMs < 0 || steadyNowMs-r.NewestMs() <= c.RetentionMs {
+		if c.RetentionMs < 0 || r.NewestMs() >= beforeMs {
 			break
 		}
 		tooOld = r.Next

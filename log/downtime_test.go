@@ -1,0 +1,63 @@
+package log
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ottla/log/checkpoint"
+	"ottla/log/vfs"
+)
+
+// restartAfter lets the node run and note that for a while, and then stay down.
+func (l *agingLog) restartAfter(up, down time.Duration) *agingLog {
+	ctx, stop := context.WithTimeout(l.t.Context(), up)
+	defer stop()
+	if err := l.store.NoteUptime(ctx); err != nil {
+		l.t.Fatal(err)
+	}
+	if err := l.store.Close(); err != nil {
+		l.t.Fatal(err)
+	}
+	time.Sleep(down)
+	return openAging(l.t, l.disk)
+}
+
+func TestDowntimeExpiresNoRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := openAging(t, vfs.NewMem())
+		l.write(nowMs(), 0)
+		l = l.restartAfter(4*time.Hour+time.Second, 1000*time.Hour) // half an hour of each downtime counts
+		l.expectStartAfter(0, 0)
+		l = l.restartAfter(time.Second, time.Minute)
+		l.expectStartAfter(0, 0)
+		l = l.restartAfter(time.Hour+time.Second, 20*time.Hour)
+		l.expectStartAfter(3*time.Hour+50*time.Minute, 0)
+		l.expectStartAfter(10*time.Minute, 1)
+		if err := l.store.Close(); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+func TestDowntimeCountsWhileAnotherLeaderTookRecords(t *testing.T) {
+	const now = 100 * hourMs
+	down := Downtime{{FromMs: 50 * hourMs, ToMs: now}}
+	for arrived, want := range map[int64]int64{40: -10, 50: -10, 51: 39, 80: 10, 100: -10} {
+		records := &arrivals{spans: []arrivalSpan{{1, arrivalAt(arrived*hourMs, -1)}}}
+		if got := down.without(records).ExpiredBeforeMs(now, 60*hourMs); got != want*hourMs {
+			t.Errorf("with a record of hour %d, records expire before hour %d, want %d", arrived, got/hourMs, want)
+		}
+	}
+}
+
+func TestAClockThatIsSetBackEndsItsGap(t *testing.T) {
+	ahead := runningAt(checkpoint.Clock{RunningMs: 10 * hourMs}, 1000*hourMs)
+	if got := Downtime(ahead.Gaps).ExpiredBeforeMs(11*hourMs, hourMs); len(ahead.Gaps) != 1 || got != 10*hourMs {
+		t.Errorf("with the gaps %v, records expire before %d", ahead.Gaps, got)
+	}
+	if back := runningAt(ahead, 11*hourMs); len(back.Gaps) != 0 {
+		t.Errorf("the gaps %v are left", back.Gaps)
+	}
+}
