@@ -1,10 +1,10 @@
 package batch
 
 import (
-	"ottla/protocol"
-
 	"encoding/binary"
 	"errors"
+
+	"ottla/protocol"
 )
 
 // Checker judges the content of records while Validate reads them, so that a batch is decompressed only once.
