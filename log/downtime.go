@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/base/retry"
 	"ottla/log/checkpoint"
+	"ottla/protocol"
 )
 
 const (
@@ -55,6 +56,26 @@ func (d Downtime) without(t *arrivals) Downtime {
 		}
 	}
 	return gaps
+}
+
+// Age is a.Age without this node's downtime, which the receiver of an age does not know.
+func (l *Log) Age(a Arrival) protocol.Age {
+	if d := l.dir().store.Downtime(); len(d) > 0 && a != (Arrival{}) && a.FirstMs < d[len(d)-1].ToMs {
+		d = d.without(&l.arrivals)
+		a.FirstMs, a.LastMs = a.FirstMs+d.msSince(a.FirstMs), a.LastMs+d.msSince(a.LastMs)
+	}
+	return a.Age()
+}
+
+// msSince returns the downtime after a Unix time.
+func (d Downtime) msSince(ms int64) (sum int64) {
+	now := nowMs()
+	for _, gap := range d {
+		if gap.ToMs <= now {
+			sum += max(0, gap.ToMs-max(gap.FromMs, ms))
+		}
+	}
+	return sum
 }
 
 // runningAt returns c with the note that the node runs at a Unix time.

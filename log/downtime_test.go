@@ -30,6 +30,9 @@ func TestDowntimeExpiresNoRecord(t *testing.T) {
 		l.write(nowMs(), 0)
 		l = l.restartAfter(4*time.Hour+time.Second, 1000*time.Hour) // half an hour of each downtime counts
 		l.expectStartAfter(0, 0)
+		if age, want := l.Age(l.Arrival(0, 1)), int64(9*hourMs/2); age.OldestMs != want || age.NewestMs != want {
+			t.Errorf("a new replica is told the age %+v", age)
+		}
 		l = l.restartAfter(time.Second, time.Minute)
 		l.expectStartAfter(0, 0)
 		l = l.restartAfter(time.Hour+time.Second, 20*time.Hour)

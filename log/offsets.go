@@ -66,6 +66,7 @@ type ReadResult struct {
 
 	// Arrival is when the records of Range arrived. Only a read with ReadOptions.Checked sets it.
 	Arrival Arrival
+	Age     protocol.Age // Log.Age of Arrival, which the replica sets
 
 	// Omitted are the parts of Range that are not to be sent, in order. Only OmitEmpty yields any.
 	Omitted []segment.Span

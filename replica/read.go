@@ -85,7 +85,9 @@ func (p *Partition) readVisible(o log.ReadOptions, out *log.ReadResult) error {
 		}
 		return nil
 	}
-	return p.fetch(o, limit, out)
+	err := p.fetch(o, limit, out)
+	out.Age = p.log.Age(out.Arrival)
+	return err
 }
 
 // diverging compares the consumer's last record with this log's leader epochs (KIP-595).

@@ -89,7 +89,7 @@ func (sub *subscriber) answer(
 	}
 	if r.Size > 0 {
 		p.chargeThrottle(s.broker, r.Size)
-		resp.Age = p.log.Arrival(read.from, r.Next).Age()
+		resp.Age = p.log.Age(p.log.Arrival(read.from, r.Next))
 		if read.from < resp.HighWatermark {
 			resp.Remaining = p.log.Remaining(r)
 		}

@@ -38,7 +38,7 @@ func (d *decision) changeTrash(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	case err != nil:
 		err = protocol.Errorf(kerr.InvalidRequest, "The change of the trash is malformed: %v.", err)
 	case c.Action == trash.Expire:
-		d.expireTrash()
+		d.expireTrash(c.MinAgeMs)
 	case t == nil || t.Trashed == nil:
 		err = protocol.Errorf(kerr.UnknownTopicID, "The topic has left the trash: it was restored or purged.")
 	case c.Action == trash.Restore:
@@ -75,8 +75,8 @@ func (d *decision) purgeInOrder(ids []protocol.TopicID) int {
 	return len(purged)
 }
 
-func (d *decision) expireTrash() {
-	all, keepMs := d.view.PurgeableTrash(), d.view.TrashMs(d.broker())
+func (d *decision) expireTrash(minAgeMs int64) {
+	all, keepMs := d.view.PurgeableTrash(), max(d.view.TrashMs(d.broker()), minAgeMs)
 	for n, t := range all[:min(len(all), trash.MaxPurges)] {
 		if t.Trashed.Age(d.now).Milliseconds() >= keepMs {
 			d.deleteTopic(t)

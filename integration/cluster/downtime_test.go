@@ -12,26 +12,32 @@ import (
 func TestAClockThatGainsHoursWhileTheNodeIsDownExpiresNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
-		properties := map[string]string{"log.retention.minutes": "50", "ottla.trash.ms": "3000000"}
+		properties := map[string]string{"log.retention.minutes": "80", "ottla.trash.ms": "4800000"}
 		n := startBubbleNode(t, disk, properties)
-		for _, topic := range []string{"t", "deleted"} {
-			n.topic(t, topic, 1)
-			n.put(t, topic, "k=v")
-		}
 		admin := n.admin(t)
-		_, err := admin.DeleteTopic(t.Context(), "deleted")
+		n.topic(t, "t", 1)
+		n.put(t, "t", "k=v")
+		for _, topic := range []string{"older", "younger"} {
+			n.topic(t, topic, 1)
+			_, err := admin.DeleteTopic(t.Context(), topic)
+			same(t, "the deletion", err, nil)
+			time.Sleep(21 * time.Minute)
+		}
 		admin.Close()
-		same(t, "the deletion", err, nil)
 		closeNode(t, n.Node)
 		time.Sleep(3 * time.Hour)
 
 		n = startBubbleNode(t, disk, properties)
-		for expired := range 2 { // half an hour of the downtime counts
-			time.Sleep(15 * time.Minute)
-			n.wantStart(t, "t", int64(expired))
+		// The node's last note is from its 40th minute, and half an hour after that counts.
+		for _, after := range []struct {
+			minutes      time.Duration
+			start, trash int
+		}{{8, 0, 2}, {9, 1, 1}, {15, 1, 0}} {
+			time.Sleep(after.minutes * time.Minute)
+			n.wantStart(t, "t", int64(after.start))
 			trash, err := trashadmin.List(t.Context(), n.client(t))
 			same(t, "the listing", err, nil)
-			same(t, "topics in the trash", len(trash.Topics), 1-expired)
+			same(t, "topics in the trash", len(trash.Topics), after.trash)
 		}
 	})
 }

@@ -120,7 +120,7 @@ func (f *fetchCall) readPartition(r *fetchRead, canWait bool) error {
 	r.from, r.omitted = out.Range, out.Omitted
 	r.counted = max(int64(size), min(out.Available, int64(p.MaxBytes)))
 	f.setOffsets(r, out.Offsets, protocol.NoBroker)
-	r.result.RecordsSize, r.result.Age = size, out.Arrival.Age()
+	r.result.RecordsSize, r.result.Age = size, out.Age
 	if f.scanner.Isolation == readCommitted && len(out.Aborted) > 0 {
 		r.result.Aborted = out.Aborted
 	}

@@ -21,6 +21,8 @@ type Change struct {
 	Reason string `json:"reason,omitempty"` // of a purge that no user has asked for
 	// MayDisplace says that the caller may read and delete the later topics of the new name.
 	MayDisplace bool `json:"may_displace,omitempty"`
+	// MinAgeMs, for Expire, is the trash's time plus the downtime in it.
+	MinAgeMs int64 `json:"min_age_ms,omitempty"`
 }
 
 // Envelope returns the request for the controller. A refusal is the error of Submit, and the response's data is an

@@ -83,10 +83,11 @@ func (p *purger) purge(ctx context.Context, img *image.Image) error {
 	}
 	keepMs := img.TrashMs(h.SettingsIn(img))
 	now := time.Now()
-	maxAgeMs := now.UnixMilli() - h.Logs.Downtime().ExpiredBeforeMs(now.UnixMilli(), keepMs)
-	expired := all[0].Trashed.Age(now).Milliseconds() >= maxAgeMs
+	minAgeMs := now.UnixMilli() - h.Logs.Downtime().ExpiredBeforeMs(now.UnixMilli(), keepMs)
+	expired := all[0].Trashed.Age(now).Milliseconds() >= minAgeMs
 	if (expired || len(all) > trash.MaxTopics) && img.FirstUnfenced() == h.ID {
-		if err := h.Decide(ctx, trash.Change{Request: trash.Request{Action: trash.Expire}}.Envelope()); err != nil {
+		expire := trash.Change{Request: trash.Request{Action: trash.Expire}, MinAgeMs: minAgeMs}
+		if err := h.Decide(ctx, expire.Envelope()); err != nil {
 			return err
 		}
 	}
