@@ -183,7 +183,6 @@ func (n *Node) openStore(context.Context) error {
 		return err
 	}
 	n.host.Run("log store", store.Run)
-	n.host.Run("uptime", store.NoteUptime)
 	return nil
 }
 
@@ -322,6 +321,7 @@ func (n *Node) admitClients(context.Context) error {
 	n.gate.holdFirstWrites(n.precaution.HoldWrites)
 	n.gate.open.Store(true)
 	n.startServing()
+	n.host.Run("uptime", n.store.NoteUptime) // no sooner, because a refused start must change no file
 	n.host.OnClose(func(ctx context.Context) error {
 		n.member.Leave(ctx)
 		return nil
