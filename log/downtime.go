@@ -104,20 +104,27 @@ func (s *Store) readClock() (latest checkpoint.Clock) {
 	return latest
 }
 
-// NoteUptime writes down that the node runs, until ctx ends.
-func (s *Store) NoteUptime(ctx context.Context) error {
-	for c := s.clock; ; {
-		c = runningAt(c, nowMs())
-		for _, d := range s.dirs {
-			if d.err() != nil {
-				continue
-			}
-			if err := checkpoint.WriteClock(d.fs, d.path, c); err != nil {
-				s.logger.Warn("cannot note that the node runs", slog.String("directory", d.path), slog.Any("error", err))
-			}
+// NoteUptime writes down that the node runs. It returns the task that repeats that until its context ends.
+func (s *Store) NoteUptime() (repeat func(context.Context) error) {
+	c := s.writeClock(s.clock)
+	return func(ctx context.Context) error {
+		for retry.Sleep(ctx, uptimeInterval) {
+			c = s.writeClock(c)
 		}
-		if !retry.Sleep(ctx, uptimeInterval) {
-			return nil
+		return nil
+	}
+}
+
+// writeClock returns the note that follows the previous one.
+func (s *Store) writeClock(previous checkpoint.Clock) checkpoint.Clock {
+	c := runningAt(previous, nowMs())
+	for _, d := range s.dirs {
+		if d.err() != nil {
+			continue
+		}
+		if err := checkpoint.WriteClock(d.fs, d.path, c); err != nil {
+			s.logger.Warn("cannot note that the node runs", slog.String("directory", d.path), slog.Any("error", err))
 		}
 	}
+	return c
 }

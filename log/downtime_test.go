@@ -14,7 +14,7 @@ import (
 func (l *agingLog) restartAfter(up, down time.Duration) *agingLog {
 	ctx, stop := context.WithTimeout(l.t.Context(), up)
 	defer stop()
-	if err := l.store.NoteUptime(ctx); err != nil {
+	if err := l.store.NoteUptime()(ctx); err != nil {
 		l.t.Fatal(err)
 	}
 	if err := l.store.Close(); err != nil {

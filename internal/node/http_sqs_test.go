@@ -23,6 +23,7 @@ func (l boundTo) Addr() net.Addr { return &net.TCPAddr{IP: l.ip} }
 
 func TestAReplacedClusterServesNoSQSRequest(t *testing.T) {
 	n := mustStart(t, Config{Data: t.TempDir(), HTTP: "127.0.0.1:0"})
+	defer mustClose(t, n)
 	n.gate.superseded.Store(true)
 	defer n.gate.superseded.Store(false)
 	for _, action := range []string{"ReceiveMessage", "DeleteMessage", "ListQueues"} {

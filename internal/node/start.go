@@ -318,10 +318,10 @@ func (n *Node) register(ctx context.Context) (err error) {
 }
 
 func (n *Node) admitClients(context.Context) error {
+	n.host.Run("uptime", n.store.NoteUptime()) // no sooner, because a refused start must change no file
 	n.gate.holdFirstWrites(n.precaution.HoldWrites)
 	n.gate.open.Store(true)
 	n.startServing()
-	n.host.Run("uptime", n.store.NoteUptime) // no sooner, because a refused start must change no file
 	n.host.OnClose(func(ctx context.Context) error {
 		n.member.Leave(ctx)
 		return nil
