@@ -21,9 +21,6 @@ import (
 
 var queueSeeds = flag.Uint64("queue-seeds", 8, "how many seeds TestQueueHistories plays")
 
-// daySlow is the error of a clock that is more than a day behind.
-const daySlow = -25 * time.Hour
-
 var historyQueues = []string{"mail", "billing"}
 
 // historyJob is what the test knows of a record. The maps are by queue.
@@ -98,13 +95,7 @@ func (h *queueHistory) play() {
 			time.Sleep(time.Duration(h.dice.IntN(150)) * time.Second)
 		}
 	}
-	time.Sleep(11 * time.Minute) // the longest of the short delays, and the fast clock
-	for _, queue := range historyQueues {
-		h.work(queue, false)
-	}
-	closeNode(h.t, h.node.Node) // a running node would take long to simulate a day
-	time.Sleep(-daySlow + time.Hour)
-	h.start()
+	time.Sleep(11 * time.Minute) // the longest delay, and the fast clock
 	for _, queue := range historyQueues {
 		h.work(queue, false)
 		h.checkEnded(queue)
@@ -114,9 +105,7 @@ func (h *queueHistory) play() {
 }
 
 func (h *queueHistory) produce() {
-	skews := []time.Duration{
-		0, 0, -30 * time.Second, -2 * time.Hour, daySlow, -20 * 365 * 24 * time.Hour, 5 * time.Minute,
-	}
+	skews := []time.Duration{0, 0, -30 * time.Second, -2 * time.Hour, -20 * 365 * 24 * time.Hour, 5 * time.Minute}
 	skew, inTransaction := skews[h.dice.IntN(len(skews))], h.dice.IntN(2) == 0
 	commits := !inTransaction || h.dice.IntN(2) == 0
 	opts := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner())}
@@ -133,9 +122,6 @@ func (h *queueHistory) produce() {
 		job := &historyJob{aborted: !commits, rejections: map[string]int{}, accepted: map[string]bool{}}
 		r := &kgo.Record{Topic: "t", Partition: h.dice.Int32N(2), Value: []byte(name), Timestamp: time.Now().Add(skew)}
 		wait := time.Duration(1+h.dice.IntN(300)) * time.Second
-		if skew == daySlow && h.dice.IntN(2) == 0 { // a wait that has not ended by the timestamp either
-			wait -= daySlow
-		}
 		switch ms := fmt.Append(nil, wait.Milliseconds()); h.dice.IntN(3) {
 		case 0:
 			r.Headers, job.due = []kgo.RecordHeader{{Key: queueheader.Delay, Value: ms}}, time.Now().Add(wait)

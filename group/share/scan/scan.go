@@ -73,8 +73,12 @@ func (s *Scanner) EntriesIn(dst []queue.Entry, b []byte, maxDecompressed int, fr
 	return out, nil
 }
 
-// maxSkewMs is how far a timestamp may be from its record's arrival before the producer's clock counts as wrong.
-const maxSkewMs = 1000
+const (
+	// maxSkewMs is how far a timestamp may be from its record's arrival before the producer's clock counts as wrong.
+	maxSkewMs = 1000
+	// copiedAfterMs is more than the error of a clock that is set to the wrong time zone.
+	copiedAfterMs = 24 * 60 * 60 * 1000
+)
 
 // Timestamp returns the time from which a record's delay, TTL and aging count. That is its arrival, unless that is
 // unknown, or the timestamp agrees with it and is the more precise.
@@ -83,6 +87,15 @@ func Timestamp(timestamp, arrivedMs int64) int64 {
 		return arrivedMs
 	}
 	return timestamp
+}
+
+// dueAfter returns the end of a record's delay. A record that is days old and still not due by its own timestamp is
+// a copy, as from MirrorMaker or a backup, and keeps that time.
+func dueAfter(delayMs, timestamp, fromMs int64) int64 {
+	if ageMs := fromMs - timestamp; timestamp >= 0 && ageMs > copiedAfterMs && ageMs < delayMs {
+		return timestamp + delayMs
+	}
+	return fromMs + delayMs
 }
 
 // recordOverhead is about what a record's lengths and deltas take.
@@ -123,12 +136,12 @@ func (s *Scanner) entry(r *batch.Record, values [][]byte, arrivedMs int64) queue
 	if s.filter != nil && !s.filter.Match(values) {
 		e.Flags |= queue.Filtered
 	}
-	s.schedule(&e, &t)
+	s.schedule(&e, &t, r.Timestamp)
 	return e
 }
 
 // schedule applies the headers of the features that are on.
-func (s *Scanner) schedule(e *queue.Entry, t *timing) {
+func (s *Scanner) schedule(e *queue.Entry, t *timing, timestamp int64) {
 	// A duration must fit behind the timestamp, and means nothing in a record that has none.
 	longest := int64(-1)
 	if e.TimestampMs >= 0 {
@@ -136,7 +149,7 @@ func (s *Scanner) schedule(e *queue.Entry, t *timing) {
 	}
 	if s.settings.DelayHeaders {
 		if delay, ok := number(e, t.delay, longest); ok {
-			e.DeliverAtMs, e.Flags = e.TimestampMs+delay, e.Flags|queue.HasDeliverAt
+			e.DeliverAtMs, e.Flags = dueAfter(delay, timestamp, e.TimestampMs), e.Flags|queue.HasDeliverAt
 		}
 		if at, ok := number(e, t.deliverAt, queue.Never-1); ok {
 			e.DeliverAtMs, e.Flags = at, e.Flags|queue.HasDeliverAt

@@ -207,14 +207,14 @@ func TestWrongTimestampsCountAsTheArrival(t *testing.T) {
 	}
 }
 
-func TestADelayCountsFromTheArrivalHoweverOldTheTimestamp(t *testing.T) {
+func TestOnlyACopyThatIsNotDueYetKeepsItsTimestampsDueTime(t *testing.T) {
 	const hour, now = 60 * 60 * 1000, 1_800_000_000_000
 	for name, c := range map[string]struct{ behind, delay, due int64 }{
-		"a right clock":       {5, hour, hour - 5},
-		"a slow clock":        {2 * hour, 3 * hour, 3 * hour},
-		"a fast clock":        {-hour / 2, hour, hour},
-		"a clock of 1970":     {now, hour, hour},
-		"a clock days behind": {48 * hour, 49 * hour, 49 * hour},
+		"a right clock":        {5, hour, hour - 5},
+		"a slow clock":         {2 * hour, 3 * hour, 3 * hour},
+		"a fast clock":         {-hour / 2, hour, hour},
+		"a clock of 1970":      {now, hour, hour},
+		"a copy from days ago": {48 * hour, 49 * hour, hour},
 	} {
 		b := batch.NewBuilder()
 		b.Add(now-c.behind, nil, nil, headersIn(fmt.Sprint("ottla.delay.ms=", c.delay))...)
