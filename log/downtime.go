@@ -41,8 +41,8 @@ func (d Downtime) ExpiredBeforeMs(nowMs, periodMs int64) int64 {
 	return before
 }
 
-// Downtime is Store.Downtime, but a gap ends at the first record that has arrived during it. That record came from
-// another leader, so the partition was not down.
+// Downtime is Store.Downtime, but a gap ends at the first record that has certainly arrived during it. That record came
+// from another leader, so the partition was not down. A span that began earlier may be an estimate after a crash.
 func (l *Log) Downtime() Downtime { return l.dir().store.Downtime().without(&l.arrivals) }
 
 func (d Downtime) without(t *arrivals) Downtime {
@@ -50,9 +50,9 @@ func (d Downtime) without(t *arrivals) Downtime {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i, gap := range gaps {
-		next := slices.IndexFunc(t.spans, func(s arrivalSpan) bool { return s.LastMs > gap.FromMs })
+		next := slices.IndexFunc(t.spans, func(s arrivalSpan) bool { return s.FirstMs > gap.FromMs })
 		if next >= 0 {
-			gaps[i].ToMs = min(gap.ToMs, max(gap.FromMs, t.spans[next].FirstMs))
+			gaps[i].ToMs = min(gap.ToMs, t.spans[next].FirstMs)
 		}
 	}
 	return gaps

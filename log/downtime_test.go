@@ -2,6 +2,7 @@ package log
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,7 +32,7 @@ func TestDowntimeExpiresNoRecord(t *testing.T) {
 		l = l.restartAfter(4*time.Hour+time.Second, 1000*time.Hour) // half an hour of each downtime counts
 		l.expectStartAfter(0, 0)
 		if age, want := l.Age(l.Arrival(0, 1)), int64(9*hourMs/2); age.OldestMs != want || age.NewestMs != want {
-			t.Errorf("a new replica is told the age %+v", age)
+			t.Errorf("a new replica gets the age %+v", age)
 		}
 		l = l.restartAfter(time.Second, time.Minute)
 		l.expectStartAfter(0, 0)
@@ -42,6 +43,42 @@ func TestDowntimeExpiresNoRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func TestDowntimeAfterAPowerCutExpiresNoRecord(t *testing.T) {
+	// The load estimates when the later records arrived: up to its own time, or up to their timestamps.
+	for name, aheadMs := range map[string][]int64{"a roll before the cut": {0, 0}, "a fast producer": {5 * hourMs}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := openAging(t, vfs.NewMem())
+				l.write(nowMs(), 0)
+				l.lockIO()
+				arrivalFile{l.Log}.save()
+				l.unlockIO()
+				l.disk.SyncEverything()
+				up, stop := context.WithTimeout(t.Context(), time.Duration(len(aheadMs))*3*time.Hour)
+				defer stop()
+				repeat, stopped := l.store.NoteUptime(), make(chan error)
+				go func() { stopped <- repeat(up) }()
+				for _, ms := range aheadMs {
+					time.Sleep(3 * time.Hour)
+					l.write(nowMs()+ms, 0) // in a new segment
+				}
+				disk := l.disk.CrashClone(nil, 0)
+				if err := errors.Join(<-stopped, l.store.Close()); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(1000 * time.Hour)
+				l = openAging(t, disk)
+				mustFlush(t, l.Log)
+				l.expectStartAfter(3*time.Hour, 0)
+				l.expectStartAfter(4*time.Hour, 1)
+				if err := l.store.Close(); err != nil {
+					t.Fatal(err)
+				}
+			})
+		})
+	}
 }
 
 func TestDowntimeCountsWhileAnotherLeaderTookRecords(t *testing.T) {
