@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/txnclient"
@@ -20,6 +22,9 @@ import (
 )
 
 var queueSeeds = flag.Uint64("queue-seeds", 8, "how many seeds TestQueueHistories plays")
+
+// daySlow is the error of a clock that is more than a day behind.
+const daySlow = -25 * time.Hour
 
 var historyQueues = []string{"mail", "billing"}
 
@@ -105,10 +110,15 @@ func (h *queueHistory) play() {
 }
 
 func (h *queueHistory) produce() {
-	skews := []time.Duration{0, 0, -30 * time.Second, -2 * time.Hour, -20 * 365 * 24 * time.Hour, 5 * time.Minute}
+	skews := []time.Duration{
+		0, 0, -30 * time.Second, -2 * time.Hour, daySlow, -20 * 365 * 24 * time.Hour, 5 * time.Minute,
+	}
 	skew, inTransaction := skews[h.dice.IntN(len(skews))], h.dice.IntN(2) == 0
 	commits := !inTransaction || h.dice.IntN(2) == 0
 	opts := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner())}
+	if skew == daySlow {
+		h.produceInDoubt()
+	}
 	if inTransaction {
 		opts = append(opts, kgo.TransactionalID("producer"))
 	}
@@ -133,6 +143,17 @@ func (h *queueHistory) produce() {
 	}
 	if inTransaction {
 		same(h.t, "ending the transaction", txnclient.End(h.t.Context(), cl, kgo.TransactionEndTry(commits)), nil)
+	}
+}
+
+// produceInDoubt sends a job that would run a day early if its timestamp counted.
+func (h *queueHistory) produceInDoubt() {
+	cl := h.node.client(h.t)
+	defer cl.Close()
+	delay := kgo.RecordHeader{Key: queueheader.Delay, Value: fmt.Append(nil, (time.Minute - daySlow).Milliseconds())}
+	r := &kgo.Record{Topic: "t", Timestamp: time.Now().Add(daySlow), Headers: []kgo.RecordHeader{delay}}
+	if err := cl.ProduceSync(h.t.Context(), r).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
+		h.t.Fatalf("a job with two possible due times got %v", err)
 	}
 }
 

@@ -54,7 +54,7 @@ var Rules = []Rule{
 	{"log", []string{"protocol", "protocol/config", "log/..."}, "a partition's log knows neither requests nor leadership"},
 	{"log/sabotage", nil, "planted bugs know nothing: one line where the right thing is done asks whether to do it"},
 	{"log/vfs", nil, "the file system seam interprets no bytes"},
-	{"log/batch", []string{"protocol"}, "pure: bytes in, bytes out"},
+	{"log/batch", []string{"protocol", "protocol/queueheader"}, "pure: bytes in, bytes out"},
 	{"log/producer", []string{"protocol", "log/batch"}, "pure: the duplicate window is a value"},
 	{"log/checkpoint", []string{"protocol", "protocol/config", "log/vfs"}, "small files over the seam; meta.properties is a property file"},
 	{"log/purgatory", []string{"protocol"}, "parked replies know offsets and deadlines, not who waits"},

@@ -56,6 +56,8 @@ func (j *rejections) check(i int32, rec *Record, o *ValidateOptions) {
 			first, last := o.Timestamps.window(o.Now)
 			j.first = append(j.first, RecordError{i, fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]", rec.Timestamp, rec.Offset, first, last)})
 		}
+	} else if reason := o.doubtfulDelay(rec); reason != "" && j.add() {
+		j.first = append(j.first, RecordError{i, reason})
 	}
 }
 

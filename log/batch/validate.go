@@ -37,7 +37,8 @@ type ValidateOptions struct {
 //
 // Errors, as Kafka's (LogValidator) unless noted, with b unchanged: CORRUPT_MESSAGE, which clients retry, for a wrong CRC; it wins over everything that the CRC covers.
 // INVALID_RECORD for a header that contradicts itself or the records, and for records that do not parse or inflate (Kafka: UNKNOWN_SERVER_ERROR for some).
-// *RecordErrors for records without a key, out of time, or refused by the Checker; ErrUndecided if the Checker returns it.
+// *RecordErrors for records without a key, out of time, with a doubtful delay, or refused by the Checker;
+// ErrUndecided if the Checker returns it.
 // UNSUPPORTED_COMPRESSION_TYPE for a codec without a name (Kafka: UNKNOWN_SERVER_ERROR).
 // MESSAGE_TOO_LARGE beyond MaxDecompressed (Kafka has no limit).
 func Validate(b []byte, h *Header, o ValidateOptions) error {

@@ -85,13 +85,13 @@ func walkUpTo(limit int, records []byte, h *Header, o *ValidateOptions) (newest 
 	if w.opened != nil && o.MaxRecordBytes < o.MaxDecompressed {
 		w.largest = o.MaxRecordBytes
 	}
-	w.whole = o.Checker != nil
+	w.whole = o.Checker != nil || o.looksCopied(h.BaseTimestamp) // doubtfulDelay needs the headers
 	return w.walk(h, o)
 }
 
 func (w *walker) walk(h *Header, o *ValidateOptions) (newest int64, err error) {
 	if s, ok := skim(w.rest, h.Count); ok && w.src == nil && w.largest == 0 && o.accepts(h, s) {
-		if w.whole {
+		if o.Checker != nil {
 			err = checkSkimmed(w.rest, o.Checker)
 		}
 		return max(protocol.NoTimestamp, h.BaseTimestamp+s.newest), err
@@ -109,7 +109,7 @@ func (w *walker) walk(h *Header, o *ValidateOptions) (newest int64, err error) {
 			return 0, protocol.InvalidRecordf("record %d has offset delta %d", i, rec.offsetDelta)
 		}
 		rejected.check(i, &rec, o)
-		if w.whole {
+		if o.Checker != nil {
 			if reason := w.show(o.Checker, &rec); reason != nil {
 				rejected.refuse(i, reason)
 			}
@@ -176,7 +176,6 @@ func (w *walker) next(h *Header, rec *Record) error {
 		}
 	} else if w.whole {
 		rec.Key, rec.Value, _ = cutGlimpsed(w.rest)
-		rec.Headers = Headers{}
 	}
 	w.rest = w.rest[n:]
 	return nil
@@ -192,7 +191,7 @@ func (r *Record) glance(b []byte, h *Header) (size int) {
 	if keyless {
 		r.Key = nil
 	}
-	r.offsetDelta = offset
+	r.offsetDelta, r.Headers = offset, Headers{}
 	r.locate(h, delta)
 	return size
 }

@@ -10,10 +10,14 @@ import (
 // Headers that a producer sets.
 const (
 	DeliverAt = "ottla.deliver.at" // Unix milliseconds
-	Delay     = "ottla.delay.ms"   // from the record's timestamp
-	TTL       = "ottla.ttl.ms"     // from the record's timestamp
+	Delay     = "ottla.delay.ms"   // from the record's arrival
+	TTL       = "ottla.ttl.ms"     // from the record's arrival
 	Priority  = "ottla.priority"   // 0 to MaxPriority
 )
+
+// CopiedAfterMs is the age from which an arriving record counts as a copy of an older one. It is more than the error of
+// a clock that is set to the wrong time zone.
+const CopiedAfterMs = 24 * 60 * 60 * 1000
 
 // MaxPriority is the priority that is delivered first.
 const MaxPriority = 9

@@ -73,12 +73,8 @@ func (s *Scanner) EntriesIn(dst []queue.Entry, b []byte, maxDecompressed int, fr
 	return out, nil
 }
 
-const (
-	// maxSkewMs is how far a timestamp may be from its record's arrival before the producer's clock counts as wrong.
-	maxSkewMs = 1000
-	// copiedAfterMs is more than the error of a clock that is set to the wrong time zone.
-	copiedAfterMs = 24 * 60 * 60 * 1000
-)
+// maxSkewMs is how far a timestamp may be from its record's arrival before the producer's clock counts as wrong.
+const maxSkewMs = 1000
 
 // Timestamp returns the time from which a record's delay, TTL and aging count. That is its arrival, unless that is
 // unknown, or the timestamp agrees with it and is the more precise.
@@ -90,9 +86,9 @@ func Timestamp(timestamp, arrivedMs int64) int64 {
 }
 
 // dueAfter returns the end of a record's delay. A record that is days old and still not due by its own timestamp is
-// a copy, as from MirrorMaker or a backup, and keeps that time.
+// a copy, as from a backup, and keeps that time. No producer can write such a record: see batch.Validate.
 func dueAfter(delayMs, timestamp, fromMs int64) int64 {
-	if ageMs := fromMs - timestamp; timestamp >= 0 && ageMs > copiedAfterMs && ageMs < delayMs {
+	if ageMs := fromMs - timestamp; timestamp >= 0 && ageMs > queueheader.CopiedAfterMs && ageMs < delayMs {
 		return timestamp + delayMs
 	}
 	return fromMs + delayMs
