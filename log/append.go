@@ -72,7 +72,7 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	now := nowMs()
 	records, err := validator{l, c}.prepare(records, &h, o, now, info)
 	if err != nil {
-		if o.Checker != nil && mayBeStored(err, &h, info) {
+		if mayBeStored(err, &h, info) {
 			return l.answerRefused(err, &h, o, info)
 		}
 		return err

@@ -10,7 +10,7 @@ import (
 	"ottla/protocol"
 )
 
-// mayBeStored reports whether a batch that has failed its validation with a Checker is intact and idempotent.
+// mayBeStored reports whether a batch that has failed its validation is intact and idempotent.
 func mayBeStored(refusal error, h *batch.Header, info *AppendInfo) bool {
 	return h.HasProducer() && (len(info.RecordErrors) > 0 || errors.Is(refusal, batch.ErrUndecided))
 }
@@ -39,9 +39,9 @@ func (l *Log) HasBatch(id batch.Identity) bool {
 	return l.producers.Has(id)
 }
 
-// answerRefused returns the outcome for a batch that has failed its validation with a Checker. A Checker's
-// verdict can change, so the batch may be a retry of one that is in the log. Its producer must then get the
-// first answer again, or it would take stored records for lost.
+// answerRefused returns the outcome for a batch that has failed its validation. The verdict on a record can change
+// with the time, the topic's configs or its schemas, so the batch may be a retry of one that is in the log. Its producer
+// must then get the first answer again, or it would take stored records for lost.
 func (l *Log) answerRefused(refusal error, h *batch.Header, o AppendOptions, info *AppendInfo) error {
 	refused := info.RecordErrors
 	info.RecordErrors = refused[:0]

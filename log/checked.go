@@ -194,13 +194,14 @@ func (b *Batches) Start(r *ReadResult) {
 	b.cursor.Start(r.start.segment, found.Source, r.start.at, end, r.start.limits)
 }
 
-// ArrivedMs returns the Unix time at which the current batch arrived, or a later one if a producer's clock is wrong.
-func (b *Batches) ArrivedMs() int64 {
-	if b.start.log == nil {
-		// An object has no time for its oldest record.
-		return Arrival{LastMs: b.tiered.LastMs, LateMs: b.tiered.LateMs}.of(b.Header.MaxTimestamp)
+// Arrived returns the Unix time at which the current batch arrived, or a later one if a producer's clock is wrong. It
+// arrived at least lateMs after its largest timestamp.
+func (b *Batches) Arrived() (ms, lateMs int64) {
+	a := Arrival{LastMs: b.tiered.LastMs, LateMs: b.tiered.LateMs} // an object has no time for its oldest record
+	if b.start.log != nil {
+		a = b.start.log.Arrival(b.Header.BaseOffset, b.Header.NextOffset())
 	}
-	return b.start.log.Arrival(b.Header.BaseOffset, b.Header.NextOffset()).of(b.Header.MaxTimestamp)
+	return a.of(b.Header.MaxTimestamp), min(a.LateMs, LateBy(a.FirstMs, b.Header.MaxTimestamp))
 }
 
 // Next moves to the following batch, and returns false after the last one.

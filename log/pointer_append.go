@@ -25,12 +25,12 @@ func (l *Log) Prepare(records []byte, h *batch.Header, checker batch.Checker, in
 		return nil, err
 	}
 	prepared, err := validator{l, l.config.Load()}.prepare(records, h, AppendOptions{Checker: checker}, nowMs(), info)
-	if checker != nil && mayBeStored(err, h, info) && l.HasBatch(h.Identity()) {
+	if mayBeStored(err, h, info) && l.HasBatch(h.Identity()) {
 		lenient := *l.config.Load() // the verdicts on keys and times can change too
 		lenient.Compact = false
 		lenient.Timestamps = batch.TimestampRule{BeforeMaxMs: math.MaxInt64, AfterMaxMs: math.MaxInt64}
 		info.reset(l.start.log())
-		prepared, err = validator{l, &lenient}.prepare(records, h, AppendOptions{}, nowMs(), info)
+		prepared, err = validator{l, &lenient}.prepare(records, h, AppendOptions{}, h.BaseTimestamp, info)
 	}
 	if err != nil {
 		return nil, err

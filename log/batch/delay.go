@@ -21,15 +21,24 @@ func (o *ValidateOptions) doubtfulDelay(r *Record) string {
 	if !o.looksCopied(r.Timestamp) {
 		return ""
 	}
-	delay := r.Headers.Last(queueheader.Delay)
-	if delay == nil || r.Headers.Last(queueheader.DeliverAt) != nil {
+	delayMs, hasDelay := headerNumber(r, queueheader.Delay)
+	if !hasDelay || delayMs <= o.Now-r.Timestamp { // a delay that would be over counts from the arrival
 		return ""
 	}
-	delayMs, err := strconv.ParseInt(string(delay), 10, 64)
-	if err != nil || delayMs <= o.Now-r.Timestamp {
-		return "" // a queue ignores an invalid delay, and counts one that would be over from the arrival
+	if _, hasFixedTime := headerNumber(r, queueheader.DeliverAt); hasFixedTime {
+		return ""
 	}
-	return fmt.Sprintf("The record has %s, and its timestamp %s is over a day old, so its due time is not clear. "+
-		"Correct the producer's clock, or send %s.",
+	return fmt.Sprintf("%s has no clear end, because the timestamp %s is over a day old: "+
+		"correct the producer's clock, or send %s in Unix milliseconds",
 		queueheader.Delay, time.UnixMilli(r.Timestamp).UTC().Format(time.RFC3339), queueheader.DeliverAt)
+}
+
+// headerNumber reads decimal digits. A queue ignores any other value.
+func headerNumber(r *Record, name string) (_ int64, ok bool) {
+	value := r.Headers.Last(name)
+	if value == nil {
+		return 0, false
+	}
+	n, err := strconv.ParseUint(string(value), 10, 63)
+	return int64(n), err == nil
 }

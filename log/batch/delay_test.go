@@ -24,7 +24,11 @@ func TestADelayWithTwoPossibleEndsIsRefused(t *testing.T) {
 		"no delay":         {behind: 48 * hour},
 		"an invalid delay": {behind: 48 * hour, headers: []RecordHeader{delay("soon")}},
 		"a fixed time":     {behind: 48 * hour, headers: []RecordHeader{delay(49 * hour), {queueheader.DeliverAt, []byte("1")}}},
-		"LogAppendTime":    {behind: 48 * hour, headers: []RecordHeader{delay(49 * hour)}, stamps: true},
+		"an invalid fixed time": {
+			behind: 48 * hour, headers: []RecordHeader{delay(49 * hour), {queueheader.DeliverAt, []byte("+1")}},
+			refused: true,
+		},
+		"LogAppendTime": {behind: 48 * hour, headers: []RecordHeader{delay(49 * hour)}, stamps: true},
 	} {
 		for codec := None; codec <= Zstd; codec++ {
 			for _, size := range []int{5, 2 * windowSize} {

@@ -170,8 +170,10 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 // decodeBatch appends the entries of the reader's batch, up to scanEntries in all.
 func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to protocol.Offset) error {
 	var err error
-	limit, arrivedMs := scanEntries-len(b.entries), r.ArrivedMs()
-	b.entries, err = scanner.EntriesIn(b.entries, r.Bytes, batch.MaxDecompressed, from, to, limit, arrivedMs)
+	var arrival scan.Arrival
+	arrival.Ms, arrival.LateMs = r.Arrived()
+	limit := scanEntries - len(b.entries)
+	b.entries, err = scanner.EntriesIn(b.entries, r.Bytes, batch.MaxDecompressed, from, to, limit, arrival)
 	if err == nil {
 		return nil
 	}
@@ -181,7 +183,7 @@ func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to pro
 	// The CRC is right, so the producer wrote the batch like this and no repair can help. Its records are
 	// delivered as if they had no headers, so that consumers see it. Leaving them out would finish them.
 	h := &r.Header
-	timestamp := scan.Timestamp(h.MaxTimestamp, arrivedMs)
+	timestamp := scan.Timestamp(h.MaxTimestamp, arrival.Ms)
 	for o := max(from, h.BaseOffset); o < min(to, h.NextOffset()) && len(b.entries) < scanEntries; o++ {
 		b.entries = append(b.entries, queue.Entry{Offset: o, TimestampMs: timestamp, Flags: queue.Malformed})
 	}

@@ -50,7 +50,7 @@ type Entry struct {
 	Offset      protocol.Offset
 	Key         uint64 // hash of the key; equal keys must hash alike while the Machine lives
 	TimestampMs int64  // the record's arrival, if its own timestamp is far from that
-	DeliverAtMs int64  // ottla.deliver.at, or else the timestamp plus ottla.delay.ms
+	DeliverAtMs int64  // ottla.deliver.at, or else the end of ottla.delay.ms
 	TTLMs       int64  // ottla.ttl.ms, which counts from the timestamp
 	Size        int32  // about how many bytes the record adds to a response
 	Priority    uint8  // 0 to 9; 0 without the header

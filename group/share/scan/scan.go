@@ -42,13 +42,18 @@ func New(settings queue.Settings) (*Scanner, error) {
 	return s, nil
 }
 
+// Arrival says when a batch arrived.
+type Arrival struct {
+	Ms     int64 // the Unix time, or a later one; 0 if it is not known
+	LateMs int64 // all its timestamps were at least this old
+}
+
 // EntriesIn appends an entry for the first limit records with from <= offset < to of the batch at the start of b, and
 // none for a control batch. The caller leaves out aborted batches. After an error, dst is as it was.
 // A compressed batch can hold millions of records, and limit bounds the memory for them. If it appends limit entries,
 // the scan has reached the offset after the last of them, and not the end of the batch.
-// The records arrived at arrivedMs, which is 0 if that is not known.
 func (s *Scanner) EntriesIn(dst []queue.Entry, b []byte, maxDecompressed int, from, to protocol.Offset,
-	limit int, arrivedMs int64) ([]queue.Entry, error) {
+	limit int, arrival Arrival) ([]queue.Entry, error) {
 	var h batch.Header
 	if err := batch.ParseHeader(b, &h); err != nil || h.Attributes.Control() {
 		return dst, err
@@ -63,7 +68,7 @@ func (s *Scanner) EntriesIn(dst []queue.Entry, b []byte, maxDecompressed int, fr
 			return false
 		}
 		if r.Offset >= from {
-			out = append(out, s.entry(r, values, arrivedMs))
+			out = append(out, s.entry(r, values, arrival))
 		}
 		return true
 	})
@@ -85,10 +90,10 @@ func Timestamp(timestamp, arrivedMs int64) int64 {
 	return timestamp
 }
 
-// dueAfter returns the end of a record's delay. A record that is days old and still not due by its own timestamp is
-// a copy, as from a backup, and keeps that time. No producer can write such a record: see batch.Validate.
-func dueAfter(delayMs, timestamp, fromMs int64) int64 {
-	if ageMs := fromMs - timestamp; timestamp >= 0 && ageMs > queueheader.CopiedAfterMs && ageMs < delayMs {
+// dueAfter returns the end of a record's delay. A record that certainly arrived days old, and was not due by its own
+// timestamp, is a copy, as from a backup, and keeps that time. The broker refuses such a record from a producer.
+func dueAfter(delayMs, timestamp, fromMs, lateMs int64) int64 {
+	if timestamp >= 0 && lateMs > queueheader.CopiedAfterMs && fromMs-timestamp < delayMs {
 		return timestamp + delayMs
 	}
 	return fromMs + delayMs
@@ -102,8 +107,8 @@ const recordOverhead = 10
 type timing struct{ deliverAt, delay, ttl, priority []byte }
 
 // entry uses values as scratch space for the filter.
-func (s *Scanner) entry(r *batch.Record, values [][]byte, arrivedMs int64) queue.Entry {
-	e := queue.Entry{Offset: r.Offset, TimestampMs: Timestamp(r.Timestamp, arrivedMs)}
+func (s *Scanner) entry(r *batch.Record, values [][]byte, arrival Arrival) queue.Entry {
+	e := queue.Entry{Offset: r.Offset, TimestampMs: Timestamp(r.Timestamp, arrival.Ms)}
 	if r.Key != nil && s.settings.KeyOrder {
 		e.Key, e.Flags = KeyHash(r.Key), queue.HasKey
 	}
@@ -132,12 +137,12 @@ func (s *Scanner) entry(r *batch.Record, values [][]byte, arrivedMs int64) queue
 	if s.filter != nil && !s.filter.Match(values) {
 		e.Flags |= queue.Filtered
 	}
-	s.schedule(&e, &t, r.Timestamp)
+	s.schedule(&e, &t, r.Timestamp, arrival.LateMs)
 	return e
 }
 
 // schedule applies the headers of the features that are on.
-func (s *Scanner) schedule(e *queue.Entry, t *timing, timestamp int64) {
+func (s *Scanner) schedule(e *queue.Entry, t *timing, timestamp, lateMs int64) {
 	// A duration must fit behind the timestamp, and means nothing in a record that has none.
 	longest := int64(-1)
 	if e.TimestampMs >= 0 {
@@ -145,7 +150,7 @@ func (s *Scanner) schedule(e *queue.Entry, t *timing, timestamp int64) {
 	}
 	if s.settings.DelayHeaders {
 		if delay, ok := number(e, t.delay, longest); ok {
-			e.DeliverAtMs, e.Flags = dueAfter(delay, timestamp, e.TimestampMs), e.Flags|queue.HasDeliverAt
+			e.DeliverAtMs, e.Flags = dueAfter(delay, timestamp, e.TimestampMs, lateMs), e.Flags|queue.HasDeliverAt
 		}
 		if at, ok := number(e, t.deliverAt, queue.Never-1); ok {
 			e.DeliverAtMs, e.Flags = at, e.Flags|queue.HasDeliverAt

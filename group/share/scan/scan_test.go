@@ -117,11 +117,11 @@ func TestEntriesFollowKeysFilterAndAppendTime(t *testing.T) {
 			t.Errorf("%v: %+v, %v", codec, got, err)
 		}
 		batch.StampLogAppendTime(raw, 501+maxSkewMs)
-		if got, err = s.EntriesIn(nil, raw, roomy, 10, 13, 3, 500); err != nil || !slices.Equal(got, want) {
+		if got, err = s.EntriesIn(nil, raw, roomy, 10, 13, 3, Arrival{Ms: 500}); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%v, with timestamps from the future: %+v, %v", codec, got, err)
 		}
 		batch.StampLogAppendTime(raw, 500)
-		if got, err = s.EntriesIn(nil, raw, roomy, 11, 13, 1, 0); err != nil || !slices.Equal(got, want[1:2]) {
+		if got, err = s.EntriesIn(nil, raw, roomy, 11, 13, 1, Arrival{}); err != nil || !slices.Equal(got, want[1:2]) {
 			t.Errorf("%v, one entry from offset 11: %+v, %v", codec, got, err)
 		}
 		if got, err = allEntries(s, raw, 3<<19); codec != batch.None && (!errors.Is(err, kerr.MessageTooLarge) || got != nil) {
@@ -209,16 +209,17 @@ func TestWrongTimestampsCountAsTheArrival(t *testing.T) {
 
 func TestOnlyACopyThatIsNotDueYetKeepsItsTimestampsDueTime(t *testing.T) {
 	const hour, now = 60 * 60 * 1000, 1_800_000_000_000
-	for name, c := range map[string]struct{ behind, delay, due int64 }{
-		"a right clock":        {5, hour, hour - 5},
-		"a slow clock":         {2 * hour, 3 * hour, 3 * hour},
-		"a fast clock":         {-hour / 2, hour, hour},
-		"a clock of 1970":      {now, hour, hour},
-		"a copy from days ago": {48 * hour, 49 * hour, hour},
+	for name, c := range map[string]struct{ behind, late, delay, due int64 }{
+		"a right clock":        {5, 0, hour, hour - 5},
+		"a slow clock":         {2 * hour, 2 * hour, 3 * hour, 3 * hour},
+		"a fast clock":         {-hour / 2, 0, hour, hour},
+		"a clock of 1970":      {now, now, hour, hour},
+		"a copy from days ago": {48 * hour, 48 * hour, 49 * hour, hour},
+		"a late estimate":      {48 * hour, 23 * hour, 49 * hour, 49 * hour},
 	} {
 		b := batch.NewBuilder()
 		b.Add(now-c.behind, nil, nil, headersIn(fmt.Sprint("ottla.delay.ms=", c.delay))...)
-		got, err := scanner(t, featuresOn).EntriesIn(nil, b.Build(nil), roomy, 0, 1, 1, now)
+		got, err := scanner(t, featuresOn).EntriesIn(nil, b.Build(nil), roomy, 0, 1, 1, Arrival{now, c.late})
 		if err != nil || got[0].DeliverAtMs != now+c.due {
 			t.Errorf("%s: %+v, %v, want it due after %d ms", name, got, err, c.due)
 		}
@@ -226,5 +227,5 @@ func TestOnlyACopyThatIsNotDueYetKeepsItsTimestampsDueTime(t *testing.T) {
 }
 
 func allEntries(s *Scanner, b []byte, maxDecompressed int) ([]queue.Entry, error) {
-	return s.EntriesIn(nil, b, maxDecompressed, 0, math.MaxInt64, math.MaxInt, 0)
+	return s.EntriesIn(nil, b, maxDecompressed, 0, math.MaxInt64, math.MaxInt, Arrival{})
 }
