@@ -40,8 +40,8 @@ func (l *Log) HasBatch(id batch.Identity) bool {
 }
 
 // answerRefused returns the outcome for a batch that has failed its validation. The verdict on a record can change
-// with the time, the topic's configs or its schemas, so the batch may be a retry of one that is in the log. Its producer
-// must then get the first answer again, or it would take stored records for lost.
+// with the time, the topic's configs or its schemas, so the batch may be a retry of one that is in the log. Its
+// producer must then get the first answer again, or it would take stored records for lost.
 func (l *Log) answerRefused(refusal error, h *batch.Header, o AppendOptions, info *AppendInfo) error {
 	refused := info.RecordErrors
 	info.RecordErrors = refused[:0]

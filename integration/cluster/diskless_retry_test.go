@@ -72,6 +72,23 @@ func TestAZoneReplicaAsksTheLeaderBeforeASchemaCheckRefusesABatch(t *testing.T) 
 	})
 }
 
+func TestNoRuleRefusesARetryWhileItsFirstAttemptIsUploaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newZoneRig(t, 1, "ottla.diskless.linger.ms", "5000")
+		first, second := r.dialZone(r.leader), r.dialZone(r.follower)
+		first.sendSequence(0).expect(nil)
+		first.sendSequence(1)
+		synctest.Wait()
+		r.setTopicConfig("cleanup.policy", "compact") // the records have no keys
+		time.Sleep(time.Second)
+		second.sendSequence(1).expect(kerr.NotEnoughReplicas)
+		first.expect(nil)
+		second.sendSequence(1).expect(nil)
+		second.sendSequence(2).expect(kerr.InvalidRecord)
+		r.all.expectEndOffset(t, "t", 2)
+	})
+}
+
 func TestABatchIsNotAppendedAfterAnotherBrokerHasRefusedItsRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newZoneRig(t, 1, "ottla.diskless.linger.ms", "5000")

@@ -103,7 +103,7 @@ func (r *Request) writeHere(b *Batch) (pending *Pending, err error) {
 	} else {
 		err = r.append(b)
 	}
-	if err != nil && b.Topic.checked && b.Topic.route != toLog {
+	if err != nil && b.Topic.route != toLog {
 		err = r.confirmRefusal(b, err)
 	}
 	return pending, err

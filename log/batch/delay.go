@@ -4,6 +4,7 @@ package batch
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"time"
 
@@ -33,12 +34,12 @@ func (o *ValidateOptions) doubtfulDelay(r *Record) string {
 		queueheader.Delay, time.UnixMilli(r.Timestamp).UTC().Format(time.RFC3339), queueheader.DeliverAt)
 }
 
-// headerNumber reads decimal digits. A queue ignores any other value.
+// headerNumber reads decimal digits, below MaxInt64. A queue ignores any other value.
 func headerNumber(r *Record, name string) (_ int64, ok bool) {
 	value := r.Headers.Last(name)
 	if value == nil {
 		return 0, false
 	}
 	n, err := strconv.ParseUint(string(value), 10, 63)
-	return int64(n), err == nil
+	return int64(n), err == nil && n < math.MaxInt64
 }

@@ -28,6 +28,11 @@ func TestADelayWithTwoPossibleEndsIsRefused(t *testing.T) {
 			behind: 48 * hour, headers: []RecordHeader{delay(49 * hour), {queueheader.DeliverAt, []byte("+1")}},
 			refused: true,
 		},
+		"the largest fixed time": {
+			behind:  48 * hour,
+			headers: []RecordHeader{delay(49 * hour), {queueheader.DeliverAt, []byte("9223372036854775807")}},
+			refused: true,
+		},
 		"LogAppendTime": {behind: 48 * hour, headers: []RecordHeader{delay(49 * hour)}, stamps: true},
 	} {
 		for codec := None; codec <= Zstd; codec++ {
