@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -166,6 +167,7 @@ func (d directoryTest) grant(acls *kadm.ACLBuilder, ops ...kadm.ACLOperation) {
 	resp, err := kadm.NewClient(d.kafka).CreateACLs(d.deadline(), acls)
 	d.check(err)
 	d.check(resp[0].Err)
+	synctest.Wait() // until the other nodes have the ACLs too
 }
 
 func (d directoryTest) wantTopicConfig(topic, name, want string) {
