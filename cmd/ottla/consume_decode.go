@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -16,7 +15,6 @@ import (
 	"ottla/internal/base/retry"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/connect"
-	"ottla/internal/registry/schema"
 	"ottla/internal/registry/search"
 	"ottla/internal/registry/serde"
 )
@@ -177,22 +175,4 @@ func (p recordPart) recordType() string {
 		}
 	}
 	return cmp.Or(p.Name, p.Subject)
-}
-
-// jsonSchema says in --output json which schema a key or value was decoded with.
-type jsonSchema struct {
-	ID   *int32      `json:"id,omitempty"`
-	GUID schema.GUID `json:"guid,omitzero"`
-	Type schema.Type `json:"type"`
-}
-
-// json is the part in --output json.
-func (p recordPart) json() (json.Marshaler, *jsonSchema) {
-	switch {
-	case p.JSON == nil:
-		return jsonBytes(p.raw), nil
-	case p.ID.GUID != schema.GUID{}:
-		return json.RawMessage(p.JSON), &jsonSchema{GUID: p.ID.GUID, Type: p.Type}
-	}
-	return json.RawMessage(p.JSON), &jsonSchema{ID: new(p.ID.Number), Type: p.Type}
 }

@@ -4,30 +4,15 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
-	"time"
+	"fmt"
+	"strconv"
+	"unicode/utf8"
+
+	"ottla/internal/base/jsonbytes"
+	"ottla/internal/registry/schema"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-// jsonRecord is a record as --output json prints it, one a line.
-type jsonRecord struct {
-	Topic     string         `json:"topic"`
-	Partition int32          `json:"partition"`
-	Offset    int64          `json:"offset"`
-	Timestamp string         `json:"timestamp"` // a time.Time fails to encode a year after 9999
-	Key       json.Marshaler `json:"key"`
-	Value     json.Marshaler `json:"value"`
-	Headers   []jsonHeader   `json:"headers,omitempty"`
-	// DeliveryCount is set with --share only.
-	DeliveryCount int32 `json:"delivery_count,omitempty"`
-	// The rest is set with --decode only.
-	KeySchema   *jsonSchema `json:"key_schema,omitempty"`
-	ValueSchema *jsonSchema `json:"value_schema,omitempty"`
-	KeyError    string      `json:"key_error,omitempty"`
-	ValueError  string      `json:"value_error,omitempty"`
-	RecordType  string      `json:"record_type,omitempty"`
-}
 
 // print prints a record if it matches --filter.
 func (f *consumeFlags) print(ctx context.Context, w *bufio.Writer, r *kgo.Record) (matches bool, err error) {
@@ -70,16 +55,8 @@ func (f *consumeFlags) printBatch(
 
 func (f *consumeFlags) write(w *bufio.Writer, r *kgo.Record, key, value recordPart) error {
 	if f.out.json() {
-		j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
-			Timestamp: r.Timestamp.UTC().Format(time.RFC3339Nano),
-			KeyError:  key.failure, ValueError: value.failure, RecordType: value.recordType()}
-		j.DeliveryCount = cmp.Or(r.DeliveryCount(), f.deliveries)
-		j.Key, j.KeySchema = key.json()
-		j.Value, j.ValueSchema = value.json()
-		for _, h := range r.Headers {
-			j.Headers = append(j.Headers, jsonHeader{jsonBytes(h.Key), h.Value})
-		}
-		return json.NewEncoder(w).Encode(j)
+		_, err := w.Write(f.appendJSON(w.AvailableBuffer(), r, key, value))
+		return err
 	}
 	if f.decoding.types {
 		if _, err := w.WriteString(cell(cmp.Or(value.recordType(), "-")) + "\t"); err != nil {
@@ -98,4 +75,37 @@ func (f *consumeFlags) write(w *bufio.Writer, r *kgo.Record, key, value recordPa
 		return err
 	}
 	return w.WriteByte('\n')
+}
+
+// appendJSON appends a record's line for --output json.
+func (f *consumeFlags) appendJSON(b []byte, r *kgo.Record, key, value recordPart) []byte {
+	b = key.appendJSON(jsonbytes.OpenRecord(b, r.Topic, r.Partition, r.Offset, r.Timestamp))
+	b = value.appendJSON(append(b, `,"value":`...))
+	b = jsonbytes.AppendHeaders(b, r.Headers, utf8.Valid)
+	if count := cmp.Or(r.DeliveryCount(), f.deliveries); count != 0 { // only with --share
+		b = strconv.AppendInt(append(b, `,"delivery_count":`...), int64(count), 10)
+	}
+	// Only --decode adds the rest.
+	b = value.appendSchema(key.appendSchema(b, "key_schema"), "value_schema")
+	b = jsonbytes.AppendField(b, "key_error", key.failure)
+	b = jsonbytes.AppendField(b, "value_error", value.failure)
+	b = jsonbytes.AppendField(b, "record_type", value.recordType())
+	return append(b, "}\n"...)
+}
+
+func (p recordPart) appendJSON(b []byte) []byte {
+	if b, isDecoded := jsonbytes.AppendCompact(b, p.JSON); isDecoded {
+		return b
+	}
+	return jsonbytes.AppendBytes(b, p.raw, utf8.Valid(p.raw))
+}
+
+func (p recordPart) appendSchema(b []byte, field string) []byte {
+	switch {
+	case p.JSON == nil:
+		return b
+	case p.ID.GUID != schema.GUID{}:
+		return fmt.Appendf(b, `,%q:{"guid":%q,"type":%q}`, field, p.ID.GUID, p.Type)
+	}
+	return fmt.Appendf(b, `,%q:{"id":%d,"type":%q}`, field, p.ID.Number, p.Type)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/base/jsonbytes"
 	"ottla/protocol"
 )
 
@@ -110,13 +111,7 @@ func cells[T any](values []T) []string {
 type jsonBytes []byte
 
 func (b jsonBytes) MarshalJSON() ([]byte, error) {
-	switch {
-	case b == nil:
-		return []byte("null"), nil
-	case utf8.Valid(b):
-		return json.Marshal(string(b))
-	}
-	return json.Marshal(map[string][]byte{"base64": b})
+	return jsonbytes.AppendBytes(nil, b, utf8.Valid(b)), nil
 }
 
 // jsonHeader is a record's header; a key may come more than once.

@@ -118,11 +118,13 @@ func (d *recordDecoder) guess(r *kgo.Record, part string, b []byte) decoded {
 	if part == "key" {
 		header = schema.KeyHeader
 	}
-	if headerOf(r, header) != nil {
+	switch id, _, err := schema.CutID(b); {
+	case headerOf(r, header) != nil:
 		scalar = ""
-	}
-	if id, _, err := schema.CutID(b); scalar != "" && (err != nil || id == schema.ID{}) {
+	case scalar != "" && (err != nil || id == schema.ID{}):
 		return decodeScalar(b, scalar)
+	case err != nil:
+		return decoded{raw: b}
 	}
 	got := d.bySchema(r, part, b)
 	unsure := errors.Is(got.err, serde.ErrRegistry) && !errors.Is(got.err, errManyUnknownIDs) &&

@@ -157,10 +157,10 @@ func poll(r *request, in *instance) error {
 		if failure != nil {
 			return false
 		}
-		var rendered *recordV2
-		rendered, failure = r.renderV2(ctx, decoder, in.format, p, record)
+		var longer []byte
+		longer, failure = r.renderV2(ctx, append(out, ','), decoder, in.format, p, record)
 		if failure == nil {
-			out = appendJSON(append(out, ','), rendered)
+			out = longer
 		}
 		return failure == nil
 	})

@@ -142,9 +142,9 @@ func (f *follower) addPartitions(from string) error {
 }
 
 func (f *follower) step(ctx context.Context) error {
-	err := f.read(ctx, eventStream, func(p kafka.Partition, record *plainRecord) {
-		f.offsets[p.Index-f.first] = record.Offset + 1
-		f.out = append(appendLine(append(f.appendID(f.out), "data: "...), record), '\n')
+	err := f.read(ctx, eventStream, func(p kafka.Partition, offset int64, line []byte) {
+		f.offsets[p.Index-f.first] = offset + 1
+		f.out = append(append(append(f.appendID(f.out), "data: "...), line...), '\n')
 		f.left--
 	})
 	defer f.beginOperation()()

@@ -128,9 +128,9 @@ func (p *plainReader) list(ctx context.Context) error {
 		}
 	}
 	for lastRead := time.Now(); len(ends) > 0 && p.left > 0; {
-		err := p.read(ctx, jsonLines, func(partition kafka.Partition, record *plainRecord) {
-			if record.Offset < ends[partition] {
-				p.out = appendLine(p.out, record)
+		err := p.read(ctx, jsonLines, func(partition kafka.Partition, offset int64, line []byte) {
+			if offset < ends[partition] {
+				p.out = append(p.out, line...)
 				p.left--
 			}
 		})
@@ -155,20 +155,22 @@ func (p *plainReader) list(ctx context.Context) error {
 }
 
 // read has add put the next records into the buffer, and sends that. It fetches nothing while the client is slow.
-func (p *plainReader) read(ctx context.Context, mediaType string, add func(kafka.Partition, *plainRecord)) error {
+func (p *plainReader) read(
+	ctx context.Context, mediaType string, add func(_ kafka.Partition, offset int64, line []byte),
+) error {
 	if err := p.logIn(); err != nil {
 		return err
 	}
 	defer p.memory.Release()
+	var line []byte
 	var renderErr error
 	err := p.reader.Read(ctx, time.Second, func(partition kafka.Partition, r *batch.Record) bool {
 		if len(p.out) >= bufferBytes || p.left == 0 {
 			return false
 		}
-		var record *plainRecord
-		record, renderErr = p.render(ctx, partition, r)
+		line, renderErr = p.render(ctx, line[:0], partition, r)
 		if renderErr == nil {
-			add(partition, record)
+			add(partition, int64(r.Offset), line)
 		}
 		return renderErr == nil
 	})
@@ -179,6 +181,11 @@ func (p *plainReader) read(ctx context.Context, mediaType string, add func(kafka
 		if err := p.send(mediaType, p.out); err != nil {
 			return err
 		}
+	}
+	// A reader that is catching up keeps its buffer, unless a large record has grown it.
+	if len(p.out) > 0 && !p.reader.CaughtUp() && cap(p.out) <= 2*bufferBytes {
+		p.out = p.out[:0]
+	} else {
 		p.out = nil
 	}
 	return cmp.Or(renderErr, err)

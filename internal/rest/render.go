@@ -8,11 +8,15 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/jsonbytes"
 	"ottla/internal/registry/serde"
 	"ottla/internal/rest/kafka"
 	"ottla/log/batch"
@@ -38,8 +42,6 @@ func appendLine(b []byte, v any) []byte {
 }
 
 func formatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339Nano) }
-
-func isJSON(b []byte) bool { return json.Valid(b) && utf8.Valid(b) }
 
 // chargeIfLarge takes memory for the JSON of a record that its reader's slot does not cover.
 func (r *request) chargeIfLarge(size int) error {
@@ -68,102 +70,110 @@ func (r *request) load(p kafka.Partition, stored *batch.Record) (*kgo.Record, er
 
 type decodeFunc func(context.Context, *kgo.Record) (serde.Decoded, error)
 
-type plainRecord struct {
-	Topic      string        `json:"topic"`
-	Partition  int32         `json:"partition"`
-	Offset     int64         `json:"offset"`
-	Timestamp  string        `json:"timestamp"`
-	Key        any           `json:"key"`
-	Value      any           `json:"value"`
-	Headers    []plainHeader `json:"headers,omitempty"`
-	KeyError   string        `json:"key_error,omitempty"`
-	ValueError string        `json:"value_error,omitempty"`
+func isText(b []byte) bool {
+	isBinary := func(c byte) bool { return c < ' ' && c != '\n' && c != '\r' && c != '\t' }
+	return utf8.Valid(b) && !slices.ContainsFunc(b, isBinary)
 }
 
-type plainHeader struct {
-	Key   string `json:"key"`
-	Value any    `json:"value"`
-}
+func appendTextOrBase64(dst, b []byte) []byte { return jsonbytes.AppendBytes(dst, b, isText(b)) }
 
-func isBinary(r rune) bool { return r < ' ' && r != '\n' && r != '\r' && r != '\t' }
-
-func textOrBase64(b []byte) any {
-	switch {
-	case b == nil:
-		return nil
-	case utf8.Valid(b) && !bytes.ContainsFunc(b, isBinary):
-		return string(b)
+// appendDecoded appends what a Decoder has made of a key or a value.
+func appendDecoded(dst []byte, decoded serde.Decoded) ([]byte, error) {
+	if decoded.JSON == nil {
+		return append(dst, "null"...), nil
 	}
-	return object{"base64": b}
-}
-
-// render shows the bytes of what does not decode. It fails without the registry, or without memory.
-func (r *plainReader) render(ctx context.Context, p kafka.Partition, stored *batch.Record) (*plainRecord, error) {
-	record, failure := r.load(p, stored)
-	if failure != nil {
-		return nil, failure
-	}
-	show := func(decode decodeFunc, raw []byte) (_ any, problem string) {
-		decoded, err := decode(ctx, record)
-		switch {
-		case err == nil:
-			failure = cmp.Or(failure, r.chargeIfLarge(len(decoded.JSON)))
-			return json.RawMessage(decoded.JSON), ""
-		case errors.Is(err, serde.ErrRegistry) && registryCode(err).isTransient():
-			failure = errorf(retriableError, "offset %d of partition %s: %v", record.Offset, p, err)
-		case !errors.Is(err, serde.ErrNoSchema):
-			problem = err.Error()
-		case bytes.IndexAny(raw, "{[") == 0 && isJSON(raw):
-			return json.RawMessage(raw), ""
-		}
-		return textOrBase64(raw), problem
-	}
-	out := &plainRecord{Topic: p.Topic, Partition: p.Index, Offset: record.Offset, Timestamp: formatTime(stored.Timestamp)}
-	out.Key, out.KeyError = show(r.decoder.Key, record.Key)
-	out.Value, out.ValueError = show(r.decoder.Value, record.Value)
-	for _, h := range record.Headers {
-		out.Headers = append(out.Headers, plainHeader{h.Key, textOrBase64(h.Value)})
-	}
-	return out, failure
-}
-
-type recordV2 struct {
-	Topic     string `json:"topic"`
-	Key       any    `json:"key"`
-	Value     any    `json:"value"`
-	Partition int32  `json:"partition"`
-	Offset    int64  `json:"offset"`
+	return appendIfJSON(dst, decoded.JSON)
 }
 
 var errNotJSON = errors.New("is not JSON")
 
-// renderV2 fails for a value that is not in the format. Most keys are plain text, so such a key is shown as it is.
+func appendIfJSON(dst, text []byte) ([]byte, error) {
+	dst, ok := jsonbytes.AppendCompact(dst, text)
+	if !ok {
+		return dst, errNotJSON
+	}
+	return dst, nil
+}
+
+// render appends a record's line, with the bytes of what does not decode. It fails without the registry, or without
+// memory.
+func (r *plainReader) render(ctx context.Context, out []byte, p kafka.Partition, stored *batch.Record) ([]byte, error) {
+	record, failure := r.load(p, stored)
+	if failure != nil {
+		return nil, failure
+	}
+	show := func(decode decodeFunc, raw []byte) (problem string) {
+		decoded, err := decode(ctx, record)
+		if err == nil {
+			failure = cmp.Or(failure, r.chargeIfLarge(len(decoded.JSON)))
+		}
+		switch {
+		case failure != nil:
+			return ""
+		case err == nil:
+			out, err = appendDecoded(out, decoded)
+		case errors.Is(err, serde.ErrNoSchema):
+			isShown := len(raw) > 0 && (raw[0] == '{' || raw[0] == '[')
+			if isShown {
+				out, isShown = jsonbytes.AppendCompact(out, raw)
+			}
+			if !isShown {
+				out = appendTextOrBase64(out, raw)
+			}
+			return ""
+		case errors.Is(err, serde.ErrRegistry) && registryCode(err).isTransient():
+			failure = errorf(retriableError, "offset %d of partition %s: %v", record.Offset, p, err)
+		}
+		if err == nil {
+			return ""
+		}
+		out = appendTextOrBase64(out, raw)
+		return err.Error()
+	}
+	out = jsonbytes.OpenRecord(out, p.Topic, p.Index, record.Offset, time.UnixMilli(stored.Timestamp))
+	keyProblem := show(r.decoder.Key, record.Key)
+	out = append(out, `,"value":`...)
+	valueProblem := show(r.decoder.Value, record.Value)
+	for i, h := range record.Headers {
+		record.Headers[i].Key = strings.ToValidUTF8(h.Key, "\uFFFD") // so that a name is always a string
+	}
+	out = jsonbytes.AppendHeaders(out, record.Headers, isText)
+	out = jsonbytes.AppendField(out, "key_error", keyProblem)
+	out = jsonbytes.AppendField(out, "value_error", valueProblem)
+	return append(out, "}\n"...), failure
+}
+
+// renderV2 appends a record's object. It fails for a value that is not in the format. Most keys are plain text, so such
+// a key is shown as it is.
 func (r *request) renderV2(
-	ctx context.Context, d *serde.Decoder, f format, p kafka.Partition, stored *batch.Record,
-) (*recordV2, error) {
+	ctx context.Context, out []byte, d *serde.Decoder, f format, p kafka.Partition, stored *batch.Record,
+) ([]byte, error) {
 	record, err := r.load(p, stored)
 	if err != nil {
 		return nil, err
 	}
-	decodedBytes := 0
-	show := func(decode decodeFunc, raw []byte) (any, error) {
+	var memoryErr error
+	show := func(decode decodeFunc, raw []byte) ([]byte, error) {
 		switch {
 		case raw == nil, f == binaryFormat:
-			return raw, nil
-		case f.hasSchema():
-			decoded, err := decode(ctx, record)
-			decodedBytes += len(decoded.JSON)
-			return json.RawMessage(decoded.JSON), err
-		case !isJSON(raw):
-			return nil, errNotJSON
+			return jsonbytes.AppendBase64(out, raw), nil
+		case !f.hasSchema():
+			return appendIfJSON(out, raw)
 		}
-		return json.RawMessage(raw), nil
+		decoded, err := decode(ctx, record)
+		memoryErr = cmp.Or(memoryErr, r.chargeIfLarge(len(decoded.JSON)))
+		if err != nil || memoryErr != nil {
+			return out, err
+		}
+		return appendDecoded(out, decoded)
 	}
-	key, keyErr := show(d.Key, record.Key)
+	out = append(jsonbytes.AppendString(append(out, `{"topic":`...), p.Topic), `,"key":`...)
+	out, keyErr := show(d.Key, record.Key)
 	if keyErr != nil && !errors.Is(keyErr, serde.ErrRegistry) {
-		key, keyErr = textOrBase64(record.Key), nil
+		out, keyErr = appendTextOrBase64(out, record.Key), nil
 	}
-	value, err := show(d.Value, record.Value)
+	out = append(out, `,"value":`...)
+	out, err = show(d.Value, record.Value)
 	switch err := cmp.Or(keyErr, err); {
 	case errors.Is(err, serde.ErrRegistry):
 		return nil, errorf(registryCode(err), "offset %d of partition %s: %v", record.Offset, p, err)
@@ -171,5 +181,7 @@ func (r *request) renderV2(
 		return nil, errorf(kafkaError, "The value at offset %d of partition %s %v. Seek past it, or read it with the "+
 			"format binary.", record.Offset, p, err)
 	}
-	return &recordV2{p.Topic, key, value, p.Index, record.Offset}, r.chargeIfLarge(decodedBytes)
+	out = strconv.AppendInt(append(out, `,"partition":`...), int64(p.Index), 10)
+	out = strconv.AppendInt(append(out, `,"offset":`...), record.Offset, 10)
+	return append(out, '}'), memoryErr
 }

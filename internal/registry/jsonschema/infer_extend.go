@@ -151,5 +151,5 @@ func (v *value) addAll(other *value) {
 		property.position += next
 		v.children = append(v.children, property)
 	}
-	v.children = sortProperties(v.children)
+	v.children = new(reader).appendSorted(nil, v.children)
 }

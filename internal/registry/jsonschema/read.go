@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"ottla/internal/base/jsonbytes"
 	"ottla/internal/registry/schema"
 )
 
@@ -24,6 +25,8 @@ type reader struct {
 	at        int
 	values    int
 	stack     []value // the children of the arrays and objects that are open
+	closed    []value // the memory for the children of those that are closed
+	order     []int32 // for sorting an object's properties
 	nonFinite bool    // take NaN and Infinity, as strings
 }
 
@@ -60,12 +63,14 @@ func (r *reader) value(depth int) (value, error) {
 		return value{}, r.here(fmt.Errorf("%w: more than %d values", schema.ErrLimit, maxValues))
 	}
 	switch r.skipSpace(); {
+	case r.at < len(r.text) && r.text[r.at]-'0' <= 9:
+		return r.number()
 	case r.take('"'):
 		text, err := r.restOfString()
 		return value{typ: stringType, text: text}, err
 	case r.take('{'):
 		children, err := r.children('}', depth+1)
-		return value{typ: objectType, children: sortProperties(children)}, err
+		return value{typ: objectType, children: children}, err
 	case r.take('['):
 		children, err := r.children(']', depth+1)
 		return value{typ: arrayType, children: children}, err
@@ -104,22 +109,36 @@ func (r *reader) children(closing byte, depth int) ([]value, error) {
 		child.name, child.position = name, int32(len(r.stack)-first)
 		r.stack = append(r.stack, child)
 	}
-	children := slices.Clone(r.stack[first:])
-	r.stack = slices.Delete(r.stack, first, len(r.stack))
-	return children, nil
+	open := r.stack[first:]
+	r.stack = r.stack[:first]
+	if cap(r.closed)-len(r.closed) < len(open) {
+		r.closed = make([]value, 0, max(len(open), min(2*cap(r.closed), maxPooledValues)))
+	}
+	children := r.closed[len(r.closed):]
+	if closing == '}' {
+		children = r.appendSorted(children, open)
+	} else {
+		children = append(children, open...)
+	}
+	r.closed = r.closed[:len(r.closed)+len(children)]
+	return slices.Clip(children), nil
 }
 
-// sortProperties gives a repeated name its first position and its last value.
-func sortProperties(properties []value) []value {
-	slices.SortFunc(properties, func(a, b value) int {
-		return cmp.Or(strings.Compare(a.name, b.name), asWritten(a, b))
+// appendSorted appends properties by name. A repeated name gets its first position and its last value.
+func (r *reader) appendSorted(unique, properties []value) []value {
+	r.order = r.order[:0]
+	for i := range properties {
+		r.order = append(r.order, int32(i))
+	}
+	slices.SortFunc(r.order, func(a, b int32) int {
+		return cmp.Or(strings.Compare(properties[a].name, properties[b].name), int(a-b))
 	})
-	unique := properties[:0]
-	for _, p := range properties {
+	for _, i := range r.order {
+		p := &properties[i]
 		if last := len(unique) - 1; last >= 0 && unique[last].name == p.name {
 			p.position, unique = unique[last].position, unique[:last]
 		}
-		unique = append(unique, p)
+		unique = append(unique, *p)
 	}
 	return unique
 }
@@ -137,7 +156,11 @@ func (r *reader) name() (string, error) {
 
 // scanString returns the rest of a string as it is written. It does not check the escapes.
 func (r *reader) scanString() (written string, escaped bool, err error) {
-	start, end := r.at, r.at
+	start, end := r.at, jsonbytes.SkipPlain(r.text, r.at)
+	if end < len(r.text) && r.text[end] == '"' {
+		r.at = end + 1
+		return r.text[start:end], false, nil
+	}
 	for ; end < len(r.text) && r.text[end] != '"' && r.text[end] >= ' '; end++ {
 		if r.text[end] == '\\' {
 			escaped = true
@@ -170,6 +193,7 @@ func (r *reader) number() (value, error) {
 	if r.take('-'); !r.take('0') && r.digits() == 0 {
 		return value{}, r.expected("a value")
 	}
+	wholeEnd := r.at
 	if r.take('.') && r.digits() == 0 {
 		return value{}, r.expected("a digit")
 	}
@@ -185,7 +209,7 @@ func (r *reader) number() (value, error) {
 		return value{}, r.here(fmt.Errorf("%w: a number may have %d characters, and its exponent %d digits",
 			schema.ErrLimit, maxNumberBytes, maxExponentDigits))
 	}
-	return value{typ: numberType, text: r.text[start:r.at]}, nil
+	return value{typ: numberType, isWhole: r.at == wholeEnd, text: r.text[start:r.at]}, nil
 }
 
 func (r *reader) digits() int {

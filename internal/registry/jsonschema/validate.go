@@ -24,7 +24,7 @@ const (
 type validator struct {
 	matcher
 	record    value
-	stack     []value     // the reader's, kept for the next record
+	reader    reader      // its memory is kept for the next record
 	scope     []*resource // of the subschemas being applied, outermost first
 	failure   failure
 	abortedAt *value
@@ -69,7 +69,8 @@ func firstValid(payload []byte, schemas ...*node) (index int, err error) {
 	}
 	text := string(payload)
 	v := validators.Get().(*validator)
-	r := reader{text: text, stack: v.stack}
+	r := &v.reader
+	r.text = text
 	if v.record, err = r.record(); err != nil {
 		return -1, err
 	}
@@ -78,8 +79,9 @@ func firstValid(payload []byte, schemas ...*node) (index int, err error) {
 	if index < 0 {
 		err = v.explain()
 	}
-	if cap(r.stack) <= maxPooledValues {
-		*v = validator{matcher: v.matcher, stack: r.stack, scope: v.scope}
+	if len(text) <= largeRecordBytes && r.values <= maxPooledValues { // the stale values keep their records alive
+		kept := reader{stack: r.stack, closed: r.closed[:0], order: r.order}
+		*v = validator{matcher: v.matcher, reader: kept, scope: v.scope}
 		validators.Put(v)
 	}
 	return index, err
@@ -201,7 +203,8 @@ func (v *validator) checkValue(n *node, x *value) bool {
 
 func hasType(x *value, types []jsonType) bool {
 	return slices.Contains(types, x.typ) ||
-		x.typ == numberType && slices.Contains(types, integerType) && parseDecimal(x.text).isInteger()
+		x.typ == numberType && slices.Contains(types, integerType) &&
+			(x.isWhole || parseDecimal(x.text).isInteger())
 }
 
 func (v *validator) target(ref *dynamicRef) *node {

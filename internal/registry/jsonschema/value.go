@@ -28,6 +28,7 @@ func (t jsonType) String() string { return typeNames[t] }
 // value is a JSON value, of a schema or of a record.
 type value struct {
 	typ      jsonType
+	isWhole  bool    // a number that is written without a fraction or an exponent
 	position int32   // among its siblings, as written
 	name     string  // if the parent is an object
 	text     string  // a string's content, or another scalar as written

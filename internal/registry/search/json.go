@@ -9,6 +9,8 @@ import (
 	"iter"
 	"strconv"
 	"strings"
+
+	"ottla/internal/base/jsonbytes"
 )
 
 const space = " \t\r\n"
@@ -52,23 +54,8 @@ func members(value []byte) iter.Seq2[[]byte, []byte] {
 
 // cutValue splits b at the comma or colon after its first value.
 func cutValue(b []byte) (value, rest []byte) {
-	depth, quoted := 0, false
-	for i := 0; i < len(b); i++ {
-		switch c := b[i]; {
-		case c == '\\':
-			i++
-		case c == '"':
-			quoted = !quoted
-		case quoted:
-		case c == '{' || c == '[':
-			depth++
-		case c == '}' || c == ']':
-			depth--
-		case depth == 0 && (c == ',' || c == ':'):
-			return bytes.Trim(b[:i], space), b[i+1:]
-		}
-	}
-	return bytes.Trim(b, space), nil
+	value, rest = jsonbytes.Cut(b)
+	return value, rest[min(1, len(rest)):]
 }
 
 // textOf returns a value as a filter compares it: nil for null, a string without quotes and escapes, an

@@ -11,7 +11,6 @@ package search
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/jsonbytes"
 	"ottla/internal/base/phrase"
 	"ottla/internal/registry/schema"
 	"ottla/internal/registry/serde"
@@ -148,7 +148,7 @@ func newDocument(decoded, raw []byte) document {
 	if decoded != nil {
 		d = document{text: decoded, decoded: true}
 	}
-	if text := bytes.Trim(bytes.TrimPrefix(d.text, []byte("\ufeff")), space); json.Valid(text) {
+	if text := bytes.Trim(bytes.TrimPrefix(d.text, []byte("\ufeff")), space); jsonbytes.Valid(text) {
 		d.json = text
 	}
 	return d

@@ -2,11 +2,13 @@ package search
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
+	"unicode"
+	"unicode/utf8"
 )
 
 // Text is a text to find in any case. In JSON, it is also found whatever the spacing and the escapes are, so that
@@ -14,12 +16,18 @@ import (
 type Text struct {
 	lower              []byte
 	compact, unescaped []byte // lower without JSON's spacing; the same with its escapes decoded
+	hasPunctuation     bool   // unescaped has
+	isPlain            bool   // all three are equal
 }
 
 // NewText prepares a search for text.
 func NewText(text string) Text {
 	lower := bytes.ToLower([]byte(text))
-	return Text{lower, compact(lower), compact(bytes.ToLower(unescape([]byte(text))))}
+	t := Text{lower: lower, compact: compact(slices.Clone(lower))}
+	t.unescaped = compact(bytes.ToLower(unescape([]byte(text))))
+	t.hasPunctuation = bytes.ContainsAny(t.unescaped, punctuation)
+	t.isPlain = bytes.Equal(lower, t.compact) && bytes.Equal(lower, t.unescaped)
+	return t
 }
 
 // IsEmpty reports whether there is nothing to search for.
@@ -27,7 +35,11 @@ func (t Text) IsEmpty() bool { return len(t.lower) == 0 }
 
 // In reports whether content has the text.
 func (t Text) In(content []byte) bool {
-	lower := bytes.ToLower(content)
+	if len(content) == 0 {
+		return t.IsEmpty()
+	}
+	var buffer [1024]byte
+	lower := appendLower(buffer[:0], content)
 	if bytes.Contains(lower, t.lower) {
 		return true
 	}
@@ -35,32 +47,60 @@ func (t Text) In(content []byte) bool {
 	if isJSON := len(start) > 0 && bytes.ContainsAny(start[:1], `{["`); !isJSON {
 		return false
 	}
-	if bytes.IndexByte(content, '\\') >= 0 {
-		lower = bytes.ToLower(unescape(content))
+	hasEscape := bytes.IndexByte(content, '\\') >= 0
+	if hasEscape {
+		lower = appendLower(lower[:0], unescape(content))
 	}
-	if bytes.ContainsAny(t.unescaped, punctuation) {
+	if t.hasPunctuation {
 		lower = compact(lower)
+	} else if !hasEscape && t.isPlain {
+		return false
 	}
 	return bytes.Contains(lower, t.compact) || bytes.Contains(lower, t.unescaped)
 }
 
+// appendLower appends bytes.ToLower(text). It takes ASCII eight bytes at a time.
+func appendLower(dst, text []byte) []byte {
+	const each = 0x0101010101010101
+	for ; len(text) >= 8; text = text[8:] {
+		word := binary.LittleEndian.Uint64(text)
+		if word&(0x80*each) != 0 {
+			break
+		}
+		// The sums set a byte's top bit from 'A' on, and after 'Z'.
+		isUpper := ((word + (0x80-'A')*each) ^ (word + (0x80-'Z'-1)*each)) & (0x80 * each)
+		dst = binary.LittleEndian.AppendUint64(dst, word|isUpper>>2)
+	}
+	for _, r := range string(text) {
+		dst = utf8.AppendRune(dst, unicode.ToLower(r))
+	}
+	return dst
+}
+
 const punctuation = "{}[]:,"
 
-// compact drops the white space around JSON's punctuation. It does so within strings too, because a piece of a
-// document does not tell where they begin.
+// compact drops the white space around JSON's punctuation, in place. It does so within strings too, because a piece of
+// a document does not tell where they begin.
 func compact(text []byte) []byte {
-	out := make([]byte, 0, len(text))
+	out := text[:0]
 	afterPunctuation := false
 	for _, c := range text {
-		switch {
-		case strings.IndexByte(punctuation, c) >= 0:
-			out, afterPunctuation = append(bytes.TrimRight(out, space), c), true
-		case !afterPunctuation || strings.IndexByte(space, c) < 0:
-			out, afterPunctuation = append(out, c), false
+		switch c {
+		case '{', '}', '[', ']', ':', ',':
+			for len(out) > 0 && isSpace(out[len(out)-1]) {
+				out = out[:len(out)-1]
+			}
+			out, afterPunctuation = append(out, c), true
+		default:
+			if !afterPunctuation || !isSpace(c) {
+				out, afterPunctuation = append(out, c), false
+			}
 		}
 	}
 	return out
 }
+
+func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }
 
 // escapes matches whole runs, which keeps the halves of a surrogate pair together.
 var escapes = sync.OnceValue(func() *regexp.Regexp {
