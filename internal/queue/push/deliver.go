@@ -28,27 +28,27 @@ type delivery struct {
 	startBy      time.Time // a request that started later could outlast its lease
 }
 
-// deliver sends a record and stores the outcome.
-func (q *queue) deliver(d *delivery) {
+// deliver sends a record, and returns how to end its lease.
+func (q *queue) deliver(d *delivery) (_ lease.Action, isKnown bool) {
 	now := time.Now()
 	if now.After(d.startBy) {
-		q.change(d, lease.Return)
-		return
+		return lease.Return, true
 	}
 	switch p := q.p.post(d, now); {
 	case q.p.sending.Err() != nil: // the endpoint may still be at work, so the lease has to run out
+		return 0, false
 	case p.cause == "":
 		q.p.totals.accepted.Add(1)
 		q.health.reset()
-		q.change(d, lease.Accept)
+		return lease.Accept, true
 	case p.cause == causeRefused:
 		q.allowed.Store(false)
 		q.health.failed(d, p)
-		q.change(d, lease.Return)
+		return lease.Return, true
 	default:
 		q.p.totals.failed.Add(1)
 		q.health.failed(d, p)
-		q.change(d, lease.Release)
+		return lease.Release, true
 	}
 }
 

@@ -28,17 +28,18 @@ type world struct {
 	conns  chan net.Conn
 	closed chan struct{}
 
-	mu         sync.Mutex
-	configs    map[string]string
-	address    string // of every host name
-	leaders    []protocol.BrokerID
-	denial     error
-	backlog    map[string]int
-	retries    int // how many of the backlog's first records have failed before
-	leaseDelay time.Duration
-	leaseEnd   time.Time
-	changes    map[lease.Action]int
-	dialled    []string
+	mu          sync.Mutex
+	configs     map[string]string
+	address     string // of every host name
+	leaders     []protocol.BrokerID
+	denial      error
+	backlog     map[string]int
+	retries     int // how many of the backlog's first records have failed before
+	leaseDelay  time.Duration
+	changeDelay time.Duration
+	leaseEnd    time.Time
+	changes     map[lease.Action]int
+	dialled     []string
 }
 
 func inWorld(t *testing.T, endpoint http.HandlerFunc, test func(*world)) {
@@ -132,6 +133,9 @@ func (w *world) Lease(_ context.Context, d lease.Demand) (records []lease.Record
 }
 
 func (w *world) ChangeLeases(_ context.Context, _ string, changes []lease.Change) []error {
+	var delay time.Duration
+	w.locked(func() { delay = w.changeDelay })
+	time.Sleep(delay)
 	w.locked(func() {
 		w.changes[changes[0].Action]++
 		if !time.Now().Before(w.leaseEnd) {

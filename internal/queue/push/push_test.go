@@ -274,3 +274,10 @@ func TestTheRecordIDDependsOnTheRecordAndNotOnItsLease(t *testing.T) {
 		seen[idOf(r)] = true
 	}
 }
+
+func TestTheNextRequestsDoNotWaitForAnOutcomeToBeStored(t *testing.T) {
+	inWorld(t, accept, func(w *world) {
+		w.run(3500*time.Millisecond, func() { w.backlog["q"], w.changeDelay = 20, 3*time.Second })
+		w.expect(20, 0, "") // the concurrency is 16
+	})
+}

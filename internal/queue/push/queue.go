@@ -137,9 +137,13 @@ func (q *queue) start(d delivery) {
 	q.requests.Add(1)
 	q.health.started(&d)
 	q.p.running.Go(func() {
-		q.deliver(&d)
-		q.p.budget.add(&q.held, -cost)
-		q.requests.Add(-1)
+		action, isKnown := q.deliver(&d)
+		q.requests.Add(-1) // the next lease is then stored together with this outcome
 		async.Signal(q.finished)
+		if isKnown {
+			q.change(&d, action)
+		}
+		q.p.budget.add(&q.held, -cost)
+		async.Signal(q.finished) // the next lease may have lacked this memory
 	})
 }
