@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -175,6 +176,47 @@ func (e edits) describe(before map[string]string) string {
 func (c *cluster) readConfigs(ctx context.Context, scope config.Scope, name string) (admin.LiveConfigs, error) {
 	live, err := admin.ReadLiveConfigs(ctx, c.client, scope, name)
 	return live[name], err
+}
+
+// topicsPerRequest keeps a DescribeConfigs response at about a megabyte.
+const topicsPerRequest = 250
+
+// topicConfigs are the configs of a topic, or why they cannot be read.
+type topicConfigs struct {
+	admin.LiveConfigs
+	err error
+}
+
+// readTopicConfigs yields each of the topics, in their order.
+func (c *cluster) readTopicConfigs(ctx context.Context, topics []string) iter.Seq2[string, topicConfigs] {
+	return func(yield func(string, topicConfigs) bool) {
+		for some := range slices.Chunk(topics, topicsPerRequest) {
+			all, err := admin.ReadLiveConfigs(ctx, c.client, config.Topic, some...)
+			for _, name := range some {
+				live, isRead := all[name]
+				configs := topicConfigs{LiveConfigs: live}
+				if !isRead && err != nil { // which may be about another topic
+					configs.LiveConfigs, configs.err = c.readConfigs(ctx, config.Topic, name)
+				} else if !isRead {
+					configs.err = fmt.Errorf("the broker did not describe the configs of topic %s", name)
+				}
+				if !yield(name, configs) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// readOverrides is readTopicConfigs for a caller that keeps all. Of the inherited configs it has only cleanup.policy.
+func (c *cluster) readOverrides(ctx context.Context, topics []string) map[string]topicConfigs {
+	all := map[string]topicConfigs{}
+	for name, t := range c.readTopicConfigs(ctx, topics) {
+		t.Layers = config.Values{Override: t.Layers.Override}
+		t.Effective = map[string]string{"cleanup.policy": t.Effective["cleanup.policy"]}
+		all[name] = t
+	}
+	return all
 }
 
 func (c *cluster) alterConfigs(ctx context.Context, scope config.Scope, name string, e edits, validateOnly bool) error {

@@ -87,7 +87,8 @@ func (e *exporter) isDefaulted(live admin.LiveConfigs) bool {
 }
 
 func (e *exporter) exportTopics(ctx context.Context) error {
-	owners := e.findOwners(ctx, sortedKeys(e.topics))
+	configs := e.readOverrides(ctx, sortedKeys(e.topics))
+	owners := e.findOwners(ctx, configs)
 	for _, name := range sortedKeys(e.topics) {
 		if o, owned := owners[name]; owned && !o.isGuess {
 			e.omit("topic %s, which %s", name, o)
@@ -97,9 +98,9 @@ func (e *exporter) exportTopics(ctx context.Context) error {
 			e.omit("topic %s, which belongs to mirror %s", name, mirror)
 			continue
 		}
-		live, err := e.readConfigs(ctx, config.Topic, name)
-		if err != nil {
-			return err
+		live := configs[name]
+		if live.err != nil {
+			return live.err
 		}
 		if e.file.Cluster[config.NewTopicsDiskless].value == "true" && !config.Diskless(live.Layers.Override) {
 			live.Layers.Override[config.DisklessEnable] = "false" // or it would be diskless in a new cluster
@@ -108,7 +109,7 @@ func (e *exporter) exportTopics(ctx context.Context) error {
 			Name: name, Partitions: e.topics[name].partitions,
 			Configs: e.managed(config.Topic, "topic "+name, live.Layers.Override),
 		}
-		if !e.isDefaulted(live) {
+		if !e.isDefaulted(live.LiveConfigs) {
 			t.Replicas = e.topics[name].replicas
 		}
 		e.file.Topics = append(e.file.Topics, t)

@@ -12,7 +12,6 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
-	"ottla/protocol/config"
 )
 
 const (
@@ -77,7 +76,7 @@ func firstOwner(rules []ownerRule, text string) owner {
 }
 
 // findOwners returns the owners of those of the topics that have one.
-func (c *cluster) findOwners(ctx context.Context, topics []string) map[string]owner {
+func (c *cluster) findOwners(ctx context.Context, topics map[string]topicConfigs) map[string]owner {
 	var mirrorPrefixes []string
 	for name := range c.topics {
 		if m := mirrorSource.FindStringSubmatch(name); m != nil {
@@ -86,12 +85,12 @@ func (c *cluster) findOwners(ctx context.Context, topics []string) map[string]ow
 	}
 	owners, hasConnect := map[string]owner{}, false
 	var silent []string // these are empty or cannot be read
-	for _, name := range topics {
+	for _, name := range sortedKeys(topics) {
 		o := firstOwner(nameRules, name)
 		isCopy := slices.ContainsFunc(mirrorPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 		if o.tool == "" && isCopy {
 			o = owner{mirrorMaker, true}
-		} else if o.tool == "" && c.mayBeCompacted(ctx, name) {
+		} else if o.tool == "" && topics[name].mayBeCompacted() {
 			key, found := c.firstKey(ctx, name)
 			o = firstOwner(keyRules, key)
 			if !found {
@@ -111,9 +110,8 @@ func (c *cluster) findOwners(ctx context.Context, topics []string) map[string]ow
 }
 
 // mayBeCompacted is false unless compaction may be the topic's only cleanup policy, as Connect demands.
-func (c *cluster) mayBeCompacted(ctx context.Context, topic string) bool {
-	live, err := c.readConfigs(ctx, config.Topic, topic)
-	return err != nil || live.Effective["cleanup.policy"] == "compact"
+func (t topicConfigs) mayBeCompacted() bool {
+	return t.err != nil || t.Effective["cleanup.policy"] == "compact"
 }
 
 func (c *cluster) firstKey(ctx context.Context, topic string) (key string, found bool) {
@@ -135,7 +133,7 @@ func (c *cluster) mayHaveConnectWorkers(ctx context.Context) bool {
 
 // spareToolTopics returns the topics that --prune may delete, and warns of the others, once for each owner.
 func (p *planner) spareToolTopics(ctx context.Context, unlisted []string) (doomed []string) {
-	p.toolTopics = p.findOwners(ctx, unlisted)
+	p.toolTopics = p.findOwners(ctx, p.readOverrides(ctx, unlisted))
 	kept := map[string][]string{}
 	for _, name := range unlisted {
 		if o, owned := p.toolTopics[name]; owned {

@@ -36,11 +36,12 @@ func (p *planner) planConfigs(ctx context.Context, wanted map[string]*topic) err
 	}
 	var losing []string // the topics that keep less only because of the defaults
 	var why string
-	for _, name := range sortedKeys(p.topics) {
-		if wanted[name] == nil && len(c.defaults) == 0 {
-			continue
+	isUnaffected := func(name string) bool { return wanted[name] == nil && len(c.defaults) == 0 }
+	for name, live := range p.readTopicConfigs(ctx, slices.DeleteFunc(sortedKeys(p.topics), isUnaffected)) {
+		if live.err != nil {
+			return live.err
 		}
-		reason, err := c.planTopic(ctx, cmp.Or(wanted[name], &topic{Name: name, implied: true}))
+		reason, err := c.planTopic(ctx, cmp.Or(wanted[name], &topic{Name: name, implied: true}), live.LiveConfigs)
 		if err != nil {
 			return err
 		}
@@ -71,11 +72,9 @@ func (p *planner) planConfigs(ctx context.Context, wanted map[string]*topic) err
 }
 
 // planTopic returns the loss of a topic that does not change itself.
-func (c *configPlanner) planTopic(ctx context.Context, t *topic) (inheritedLoss string, _ error) {
-	live, err := c.readConfigs(ctx, config.Topic, t.Name)
-	if err != nil {
-		return "", err
-	}
+func (c *configPlanner) planTopic(
+	ctx context.Context, t *topic, live admin.LiveConfigs,
+) (inheritedLoss string, _ error) {
 	own := live.Layers.Override
 	e := diffConfigs(config.Topic, own, t.Configs.values(), c.Prune && !t.implied)
 	c.keepProtections("topic "+t.Name, own, e)
