@@ -17,7 +17,24 @@ type OffsetMap struct {
 	count  int
 	slots  int // over all shards
 	most   int // slots that the budget allows
+
+	// states has a recordState for each offset from first on, up to a limit. It spares IsSuperseded the hash and its
+	// cache miss for the records that were put in.
+	states []uint64
+	first  protocol.Offset
 }
+
+// recordState takes two bits.
+type recordState uint64
+
+const (
+	wasPut recordState = 1 << iota
+	wasReplaced
+
+	statesPerWord = 32
+	// statesPerSlot take one byte of the budget.
+	statesPerSlot = 4
+)
 
 const (
 	shardCount = 64
@@ -42,30 +59,64 @@ const loadNumerator, loadDenominator = 9, 10
 
 // NewOffsetMap returns an empty map that takes at most budget bytes (log.cleaner.dedupe.buffer.size), but a few shards in any case.
 func NewOffsetMap(budget int64) *OffsetMap {
-	return &OffsetMap{most: int(max(budget/entryBytes, 4*firstSlots))}
+	return &OffsetMap{most: int(max(budget/(entryBytes+1), 4*firstSlots))}
 }
 
 // Len is the number of keys.
 func (m *OffsetMap) Len() int { return m.count }
 
-// Bytes is the memory that the entries take.
+// Bytes is the memory that the entries take, without their states.
 func (m *OffsetMap) Bytes() int64 { return int64(m.slots) * entryBytes }
 
 // Put notes that key is at offset, which is larger than all before. False means that the map is full and key is not in it.
 func (m *OffsetMap) Put(key []byte, offset protocol.Offset) bool {
 	high, low := hash(key)
 	s := &m.shards[high%shardCount]
-	if e := s.find(high, low); e != nil && e.next != 0 {
-		e.next = int64(offset) + 1
-		return true
+	e := s.find(high, low)
+	if e != nil && e.next != 0 {
+		if earlier := protocol.Offset(e.next - 1); earlier < offset { // a record that is put twice must not replace itself
+			m.mark(earlier, wasReplaced)
+		}
+	} else {
+		// Probing is slow in a table that is nearly full, so it grows early while that leaves room for the other shards.
+		isFull := loadDenominator*(s.count+1) > loadNumerator*len(s.entries)
+		if isFull || (4*s.count > 3*len(s.entries) && m.slots < m.most/2) {
+			if m.grow(s) {
+				e = s.find(high, low)
+			} else if isFull {
+				return false
+			}
+		}
+		if m.count == 0 {
+			m.first = offset
+		}
+		s.count++
+		m.count++
 	}
-	if loadDenominator*(s.count+1) > loadNumerator*len(s.entries) && !m.grow(s) {
-		return false
-	}
-	*s.find(high, low) = mapEntry{high, low, int64(offset) + 1}
-	s.count++
-	m.count++
+	*e = mapEntry{high, low, int64(offset) + 1}
+	m.mark(offset, wasPut)
 	return true
+}
+
+func (m *OffsetMap) mark(offset protocol.Offset, state recordState) {
+	at := uint64(offset - m.first)
+	if at >= statesPerSlot*uint64(m.most) {
+		return
+	}
+	for at/statesPerWord >= uint64(len(m.states)) {
+		m.states = append(m.states, 0)
+	}
+	m.states[at/statesPerWord] |= uint64(state) << (at % statesPerWord * 2)
+}
+
+// IsSuperseded reports whether the map has the key of the record at offset with a later offset.
+func (m *OffsetMap) IsSuperseded(key []byte, offset protocol.Offset) bool {
+	if at := uint64(offset - m.first); at/statesPerWord < uint64(len(m.states)) {
+		if state := recordState(m.states[at/statesPerWord] >> (at % statesPerWord * 2)); state&wasPut != 0 {
+			return state&wasReplaced != 0
+		}
+	}
+	return m.Last(key) > offset
 }
 
 // Last is the last offset of key, NoOffset if it is not in the map.

@@ -12,8 +12,12 @@ func TestOffsetMapIsAMap(t *testing.T) {
 	for _, budget := range []int64{0, 10_000, 200_000, 128 << 20} {
 		rng := rand.New(rand.NewPCG(uint64(budget), 1))
 		m, want := NewOffsetMap(budget), map[string]protocol.Offset{}
+		var keys []string // by offset
 		for o := range protocol.Offset(30_000) {
 			key := string(binary.AppendUvarint(nil, rng.Uint64N(20_000)))
+			if keys = append(keys, key); o < 100 || o%7 == 0 { // compacted before, or aborted
+				continue
+			}
 			_, known := want[key]
 			if !m.Put([]byte(key), o) {
 				if known || budget == 128<<20 {
@@ -25,6 +29,11 @@ func TestOffsetMapIsAMap(t *testing.T) {
 		}
 		if m.Len() != len(want) || m.Len() == 0 || m.Bytes() > max(budget, 4*firstSlots*entryBytes) {
 			t.Fatalf("budget %d: %d keys, %d bytes; want %d keys", budget, m.Len(), m.Bytes(), len(want))
+		}
+		for o, key := range keys {
+			if got := m.IsSuperseded([]byte(key), protocol.Offset(o)); got != (want[key] > protocol.Offset(o)) {
+				t.Fatalf("budget %d: offset %d is superseded: %v; its key is at %d", budget, o, got, want[key])
+			}
 		}
 		for v := range uint64(20_000) {
 			key := binary.AppendUvarint(nil, v)

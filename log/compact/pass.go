@@ -153,7 +153,7 @@ func (p *Pass) judge(r *batch.Record, expired, whole bool) batch.Verdict {
 	case r.Key == nil:
 		p.Stats.Keyless++
 		return batch.Drop
-	case p.m.Last(r.Key) > r.Offset:
+	case p.m.IsSuperseded(r.Key, r.Offset):
 		return batch.Drop
 	case r.Value != nil:
 		return batch.Keep

@@ -69,7 +69,7 @@ func (c *recompaction) filter(h *batch.Header, b []byte) (_ []byte, err error) {
 	aborted := c.isAborted(h)
 	options := batch.FilterOptions{KeepEmpty: true, MaxDecompressed: batch.MaxDecompressed}
 	c.buffer, _, err = batch.Filter(c.buffer[:0], b, options, func(r *batch.Record) batch.Verdict {
-		if aborted || r.Key != nil && c.keys.Last(r.Key) > r.Offset {
+		if aborted || r.Key != nil && c.keys.IsSuperseded(r.Key, r.Offset) {
 			return batch.Drop
 		}
 		return batch.Keep
