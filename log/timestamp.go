@@ -182,7 +182,11 @@ func (t timestampSearch) check(s *segment.Segment, found segment.Stamp, err erro
 	if i < 0 {
 		return segment.ErrGone
 	}
-	at, next, err := walkTo(s, l.corruption.ranges(), found.Offset, v.limits(i, l.gapFree()))
+	limits := v.limits(i, l.gapFree())
+	if found.IsProven && found.Offset < limits.End {
+		return nil
+	}
+	at, next, err := walkTo(s, l.corruption.ranges(), found.Offset, limits)
 	if err == nil && next == protocol.NoOffset {
 		beyond := fmt.Errorf("a record claims offset %d, which is beyond the segment", found.Offset)
 		err = &segment.CorruptionError{Name: s.Name(), Position: at.Position, Offset: at.Offset, Err: beyond}

@@ -54,7 +54,7 @@ func (s *Segment) anchorTime(a *Anchor) (ok bool, err error) {
 		a.Boundary = Boundary{Offset: s.base}
 	} else {
 		a.max, a.maxAt = byTimestamp.key(last[:]), s.timeOffset(&last)
-		if ok, err := s.bearsOut(a.max, a.maxAt); err != nil || !ok {
+		if _, ok, err := s.confirmTime(a.max, a.maxAt); err != nil || !ok {
 			return false, notCorruption(err)
 		}
 		if err := a.lower(s, a.maxAt); err != nil {

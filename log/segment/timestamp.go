@@ -21,6 +21,8 @@ type Stamp struct {
 	Timestamp int64
 	Offset    protocol.Offset
 	Epoch     protocol.LeaderEpoch
+	// IsProven says that no gap lies between the record's batch and one that the index confirms.
+	IsProven bool
 }
 
 // MaxTimestamp is the largest timestamp of a batch (-1 if there is none) and the last offset of the first batch that has it.
@@ -75,7 +77,7 @@ func (s *Segment) learn() error {
 	}
 	if ok {
 		max, maxAt = byTimestamp.key(e[:]), s.timeOffset(&e)
-		if good, err := s.bearsOut(max, maxAt); err != nil {
+		if _, good, err := s.confirmTime(max, maxAt); err != nil {
 			return err
 		} else if !good {
 			return s.rebuild()
@@ -110,11 +112,10 @@ func (s *Segment) timeOffset(e *entry) protocol.Offset {
 // FirstAtOrAfter finds the first record at or past offset from whose timestamp is at least ts, as Kafka's LogSegment.findOffsetByTimestamp does.
 // maxDecompressed bounds what one batch may inflate to. At a pointer batch it may fail with an *UnresolvedError.
 func (s *Segment) FirstAtOrAfter(ts int64, from protocol.Offset, maxDecompressed int) (found Stamp, ok bool, err error) {
-	start, err := s.timeFloor(ts)
-	if err != nil {
-		return Stamp{}, false, err
+	near, err := s.timeFloor(ts)
+	if err == nil && near.Offset < from {
+		near, err = s.Floor(from)
 	}
-	near, err := s.Floor(max(start, from))
 	if err != nil {
 		return Stamp{}, false, err
 	}
@@ -155,16 +156,16 @@ func (s *Segment) scan(
 	var c CheckedCursor
 	c.Start(s, h, from, s.Size(), noLimits)
 	defer c.Close()
-	for {
+	for next, isProven := from.Offset, true; ; next = c.Header.NextOffset() {
 		ok, err := c.Next()
 		if err != nil || !ok {
 			return Stamp{}, false, err
 		}
-		if !batchFits(&c.Header) {
+		if isProven = isProven && c.Header.BaseOffset == next; !batchFits(&c.Header) {
 			continue
 		}
 		if only, single := c.Header.Only(); single && recordFits(&only) {
-			return Stamp{Timestamp: only.Timestamp, Offset: only.Offset, Epoch: c.Header.LeaderEpoch}, true, nil
+			return Stamp{only.Timestamp, only.Offset, c.Header.LeaderEpoch, isProven}, true, nil
 		} else if single {
 			continue
 		}
@@ -172,57 +173,57 @@ func (s *Segment) scan(
 			return Stamp{}, false, &UnresolvedError{c.Header, c.Bytes}
 		}
 		if found, ok, err := batch.Find(c.Bytes, recordFits, maxDecompressed); err != nil || ok {
-			return Stamp{Timestamp: found.Timestamp, Offset: found.Offset, Epoch: c.Header.LeaderEpoch}, ok, err
+			return Stamp{found.Timestamp, found.Offset, c.Header.LeaderEpoch, isProven}, ok, err
 		}
 	}
 }
 
-// timeFloor is an offset before which (its own batch apart) no record is as late as ts. An entry that its batch does not bear out condemns the index, which is built anew, once.
-func (s *Segment) timeFloor(ts int64) (protocol.Offset, error) {
+// timeFloor returns a boundary before which no record is as late as ts. If an entry of the index does not match its
+// batch, the index is built anew, once.
+func (s *Segment) timeFloor(ts int64) (Boundary, error) {
+	first := Boundary{Offset: s.base}
 	if err := s.ready(); err != nil {
-		return 0, err
+		return first, err
 	}
 	for retry := true; ; retry = false {
 		var e entry
 		ok, err := s.times.floor(byTimestamp, ts, &e)
 		if err != nil || !ok {
-			return s.base, err
+			return first, err
 		}
-		at := s.timeOffset(&e)
-		ok, err = s.bearsOut(byTimestamp.key(e[:]), at)
+		near, ok, err := s.confirmTime(byTimestamp.key(e[:]), s.timeOffset(&e))
 		if err != nil || ok {
-			return at, err
+			return near, err
 		}
 		if !retry || !s.settled.Load() {
-			return s.base, nil
+			return first, nil
 		}
 		if err := s.rebuild(); err != nil {
-			return 0, err
+			return first, err
 		}
 	}
 }
 
-// bearsOut tells whether the batch that ends with offset last has max as its largest timestamp.
-func (s *Segment) bearsOut(max int64, last protocol.Offset) (bool, error) {
+// confirmTime reports whether the batch that ends with offset last has ts as its largest timestamp. near is Floor(last).
+func (s *Segment) confirmTime(ts int64, last protocol.Offset) (near Boundary, ok bool, err error) {
 	h, err := s.Acquire()
 	if err != nil {
-		return false, err
+		return near, false, err
 	}
 	defer h.Release()
-	from, err := s.Floor(last)
-	if err != nil {
-		return false, err
+	if near, err = s.Floor(last); err != nil {
+		return near, false, err
 	}
 	var c Cursor
-	c.Start(h, from.Position, s.Size())
+	c.Start(h, near.Position, s.Size())
 	defer c.Close()
 	for {
-		ok, err := c.Next()
-		if err != nil || !ok {
-			return false, err
+		if ok, err := c.Next(); err != nil || !ok {
+			return near, false, err
 		}
 		if c.Header.LastOffset() >= last {
-			return c.Header.LastOffset() == last && c.Header.MaxTimestamp == max || sabotage.On(sabotage.TrustIndex), nil
+			matches := c.Header.LastOffset() == last && c.Header.MaxTimestamp == ts
+			return near, matches || sabotage.On(sabotage.TrustIndex), nil
 		}
 	}
 }
