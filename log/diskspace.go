@@ -119,9 +119,9 @@ func (r *diskSpace) takeSpare(size int64) bool {
 }
 
 // leastReservation is how much disk space a segment of a size reserves at a time. Small reservations scatter a young
-// segment over the disk, and each fragment costs a volume a request.
+// segment over the disk, and each fragment costs a volume a request. Each also costs a system call.
 func (r *diskSpace) leastReservation(size int64) int64 {
-	if size < behindChunk || !r.dir.disk.constrained.Load() || !r.ample.Load() {
+	if size < behindChunk || !r.ample.Load() {
 		return 0
 	}
 	return min(16*size, largeReservation)
