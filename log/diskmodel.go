@@ -58,7 +58,7 @@ type flushSample struct {
 // diskModel is what a log directory has observed of its disk, and which way of writing follows from that. It has
 // no I/O and no clock. Times are on the flusher's clock.
 type diskModel struct {
-	probes    [3]time.Duration // the latest results of vfs.RoundTrip; 0: none
+	probes    [3]time.Duration // the latest results of vfs.FS.RoundTrip; 0: none
 	rate      float64          // bytes a second that are read and written, a moving average
 	bandwidth float64          // the highest rate so far
 	limit     float64          // a bandwidth that the disk is not expected to reach; 0: unknown

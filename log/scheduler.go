@@ -2,7 +2,6 @@ package log
 
 import (
 	"context"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,8 +9,6 @@ import (
 
 	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
-	"ottla/log/checkpoint"
-	"ottla/log/vfs"
 )
 
 // workClass is a kind of background work. Classes get turns in rotation, however many goroutines each has.
@@ -38,10 +35,11 @@ const (
 	oversleep = 2 * timerSlack
 	// probePause is the least time between two measurements of the disk's round trip.
 	probePause = 2 * time.Second
-	// pinVariable makes every disk count as a local one with bandwidth to spare. It is for tests that count system
-	// calls or need direct writes, and must not depend on the speed of their machine.
-	pinVariable = "TEST_OTTLA_LOCAL_DISK"
 )
+
+// PinnedDisk, unless it is empty, makes every disk count as a local one with bandwidth to spare. It is for tests that
+// count system calls or need direct writes, whatever the speed of their machine. The linker can set a string.
+var PinnedDisk string
 
 // turns decides when background work may use the disk. It has no I/O and no clock.
 type turns struct {
@@ -80,7 +78,7 @@ func (t *turns) end(began, now, rest time.Duration) {
 // other bulk I/O asks it for a turn, and moves one piece in that turn.
 type scheduler struct {
 	dir       *directory
-	pinned    bool  // the model's decisions are ignored: see pinVariable
+	pinned    bool  // the model's decisions are ignored: see PinnedDisk
 	leastRedo int64 // the redo limit of a scarce disk; tests lower it
 
 	writeBack, catchUp, reassigned logQueue
@@ -107,7 +105,7 @@ type scheduler struct {
 func newScheduler(d *directory) *scheduler {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
 	s := &scheduler{dir: d, head: signal(), ended: signal(), loaded: signal()}
-	s.pinned, s.leastRedo = os.Getenv(pinVariable) != "", syncOverhead
+	s.pinned, s.leastRedo = PinnedDisk != "", syncOverhead
 	for i := range s.classes {
 		s.classes[i] = signal()
 	}
@@ -144,7 +142,7 @@ func (s *scheduler) setPacing(on bool) {
 }
 
 func (s *scheduler) probe() {
-	took := vfs.RoundTrip(s.dir.fs, s.dir.join(checkpoint.ManifestName), localRoundTrip)
+	took := s.dir.fs.RoundTrip(s.dir.join(probeName), localRoundTrip)
 	if took == 0 {
 		return
 	}
@@ -205,6 +203,32 @@ func (s *scheduler) redoLimit() int64 {
 		return requestSaving * redoBytes
 	}
 	return redoBytes
+}
+
+// DiskKind is what a log directory takes its disk for. It decides how the directory writes.
+type DiskKind string
+
+// The kinds of disks. The last two apply under the present load.
+const (
+	LocalDisk        DiskKind = "local"
+	RemoteDisk       DiskKind = "remote"
+	ShortOfBandwidth DiskKind = "short of bandwidth"
+	ShortOfRequests  DiskKind = "short of requests"
+)
+
+// kind returns the verdict, and the round trip if that is known.
+func (s *scheduler) kind() (_ DiskKind, roundTrip time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch roundTrip = s.model.roundTrip(); {
+	case s.scarce.Load():
+		return ShortOfBandwidth, roundTrip
+	case s.fewRequests.Load():
+		return ShortOfRequests, roundTrip
+	case s.constrained.Load():
+		return RemoteDisk, roundTrip
+	}
+	return LocalDisk, roundTrip
 }
 
 func (s *scheduler) hasProducers() bool {

@@ -11,6 +11,8 @@ type DiskUsage struct {
 	Full        bool  // appends of clients are refused
 	Stalled     time.Duration
 	Err         error // why the directory is offline
+	Kind        DiskKind
+	RoundTrip   time.Duration // of the smallest write; 0 if unknown
 }
 
 // Usage describes every log directory from memory, so it returns even if a disk hangs.
@@ -22,6 +24,7 @@ func (s *Store) Usage() []DiskUsage {
 			Path: d.path, Total: total, Free: d.space.free.Load(), FreeMin: d.space.freeMin(total),
 			Full: d.space.refusal.Load() != nil, Stalled: d.stallIn(), Err: d.err(),
 		}
+		all[i].Kind, all[i].RoundTrip = d.disk.kind()
 	}
 	return all
 }

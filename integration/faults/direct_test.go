@@ -18,7 +18,6 @@ func directCases() (cases []fault) {
 			needs: []need{loops, failpoints, tool(fileSystems[kind].mkfs[0])}, runs: 1,
 			run: func(r *rig) {
 				r.fileSystem = kind
-				r.Setenv("TEST_OTTLA_LOCAL_DISK", "1")
 				for range r.runs {
 					largeAppendsSurvive(r)
 					busyLeaderSurvives(r, flushedBytes)
@@ -44,7 +43,7 @@ func (l *load) produceBusily(n *node, recordBytes int) (producer int) {
 
 // busyLeaderSurvives has one node, because a follower that catches up makes its leader use the page cache.
 func busyLeaderSurvives(r *rig, recordBytes int) {
-	c := r.clusterOnVolumes(1, "failpoint", smallDisk()...)
+	c := r.clusterOnVolumes(1, pinnedDisk, smallDisk()...)
 	n := c.nodes[0]
 	l := c.loadCopies(1, durableModes[1:2], c.nodes, "segment.bytes", "8388608")
 	busy := l.produceBusily(n, recordBytes)
@@ -79,7 +78,7 @@ func busyLeaderSurvives(r *rig, recordBytes int) {
 }
 
 func largeAppendsSurvive(r *rig) {
-	c := r.clusterOnVolumes(3, "failpoint", append(smallDisk(), "replica.lag.time.max.ms=1000")...)
+	c := r.clusterOnVolumes(3, pinnedDisk, append(smallDisk(), "replica.lag.time.max.ms=1000")...)
 	l := c.loadCopies(1, durableModes[1:2], c.nodes, "segment.bytes", "4194304")
 	large := l.produceBusily(c.nodes[0], flushedBytes)
 	recovered := func(after string) {

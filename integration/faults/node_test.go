@@ -31,12 +31,19 @@ func build(tag string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := process.Build(path, "-tags", tag); err != nil {
+	flags := []string{"-tags", tag}
+	if tag == pinnedDisk {
+		flags = []string{"-tags", "failpoint", process.PinDisk}
+	}
+	if err := process.Build(path, flags...); err != nil {
 		return "", err
 	}
 	built[tag] = path
 	return path, nil
 }
+
+// pinnedDisk stands for the tag failpoint in a build that takes every disk for a local one.
+const pinnedDisk = "failpoint-local"
 
 var (
 	buildOnce sync.Mutex

@@ -3,15 +3,13 @@
 package gates
 
 import (
-	"log"
-	"os"
 	"testing"
+
+	"ottla/log"
 )
 
 // TestMain keeps the nodes' way of writing independent of the speed of this machine's disk.
 func TestMain(m *testing.M) {
-	if err := os.Setenv("TEST_OTTLA_LOCAL_DISK", "1"); err != nil {
-		log.Fatal(err)
-	}
+	log.PinnedDisk = "local"
 	m.Run()
 }

@@ -24,7 +24,7 @@ func TestSystemCalls(t *testing.T) {
 		t.Skip(why)
 	}
 	binary := filepath.Join(t.TempDir(), "ottla")
-	if err := process.Build(binary); err != nil {
+	if err := process.Build(binary, process.PinDisk); err != nil {
 		t.Fatal(err)
 	}
 	gate(t, []kind{ioCalls, syncCalls, waitCalls}, func(t *testing.T, q *request) (*scene, meter) {

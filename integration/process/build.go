@@ -12,6 +12,9 @@ const Binary = "../../bin/ottla"
 // Build compiles this tree's ottla to path. The flags are those of `go build`.
 func Build(path string, flags ...string) error { return BuildFrom(".", path, flags...) }
 
+// PinDisk is a flag for Build: the node's way of writing does not depend on the speed of its disk.
+const PinDisk = "-ldflags=-X=ottla/log.PinnedDisk=local"
+
 // BuildFrom is Build for the source tree that contains dir.
 func BuildFrom(dir, path string, flags ...string) error {
 	args := slices.Concat([]string{"build", "-trimpath", "-o", path}, flags, []string{"ottla/cmd/ottla"})

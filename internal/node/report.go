@@ -174,7 +174,7 @@ func (r *reporter) disks() (disks []report.Disk) {
 	for _, u := range r.host.Logs.Usage() {
 		d := report.Disk{
 			Path: absolute(u.Path), TotalBytes: u.Total, FreeBytes: u.Free, MinFreeBytes: u.FreeMin, Full: u.Full,
-			StalledMs: u.Stalled.Milliseconds(),
+			StalledMs: u.Stalled.Milliseconds(), Kind: string(u.Kind), RoundTripSeconds: u.RoundTrip.Seconds(),
 		}
 		if u.Err != nil {
 			d.Offline = u.Err.Error()

@@ -1,5 +1,7 @@
 package vfs
 
+import "time"
+
 // Mount is a mounted file system that holds nothing but one folder's files, so that many of them are made durable by one call.
 type Mount interface {
 	// SyncAll is SyncData of the files with these descriptors, which are of this file system and open for writing.
@@ -19,6 +21,9 @@ type mounts interface {
 	OpenBarrier(name string) Barrier
 	// Journal returns the journal of an existing file's file system, or nil if its syncs need no check.
 	Journal(name string) Journal
+	// RoundTrip measures the disk's smallest request, by overwriting the first block of a file that it may create. It
+	// returns the quickest of a few writes, or the first that takes less than enough. It is 0 if that is not known.
+	RoundTrip(name string, enough time.Duration) time.Duration
 }
 
 // NoMounts is the Mounts of an FS whose files are synced one by one.
@@ -28,6 +33,8 @@ func (NoMounts) Mount(string) Mount         { return nil }
 func (NoMounts) MountID(string) string      { return "" }
 func (NoMounts) OpenBarrier(string) Barrier { return nil }
 func (NoMounts) Journal(string) Journal     { return nil }
+
+func (NoMounts) RoundTrip(string, time.Duration) time.Duration { return 0 }
 
 // Mount returns a mount whose syncs are watched.
 func (w *Watch) Mount(dir string) Mount {

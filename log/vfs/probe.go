@@ -1,24 +1,25 @@
 package vfs
 
-import "time"
+import (
+	"os"
+	"time"
+)
 
-// RoundTrip measures the disk's smallest request. It returns the quickest of a few direct reads of a file's first
-// block, or the first that takes less than enough. It returns 0 if there can be none, and leaves an error for the
-// file's owner to meet.
-func RoundTrip(fsys FS, name string, enough time.Duration) (quickest time.Duration) {
+// RoundTrip goes by direct writes, because a volume's host may answer reads from a cache.
+func (OS) RoundTrip(name string, enough time.Duration) (quickest time.Duration) {
 	const tries = 8
-	f, err := fsys.OpenReadOnly(name)
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE, fileMode)
 	if err != nil {
 		return 0
 	}
 	defer f.Close()
-	if fd, ok := f.FD(); !ok || !setDirect(fd) {
+	if !setDirect(f.Fd()) {
 		return 0
 	}
 	block := Aligned(DirectBlock)
 	for try := 0; try == 0 || (try < tries && quickest >= enough); try++ {
 		began := time.Now()
-		if n, _ := f.ReadAt(block, 0); n == 0 { // a file that is shorter than the block ends the read with an error
+		if _, err := f.WriteAt(block, 0); err != nil { // the log's own writes report a failing disk
 			return 0
 		}
 		if took := time.Since(began); try == 0 || took < quickest {
@@ -26,4 +27,9 @@ func RoundTrip(fsys FS, name string, enough time.Duration) (quickest time.Durati
 		}
 	}
 	return quickest
+}
+
+// RoundTrip bypasses the rules.
+func (f *Faulty) RoundTrip(name string, enough time.Duration) time.Duration {
+	return f.fs.RoundTrip(name, enough)
 }

@@ -45,12 +45,13 @@ const (
 	checkDescriptors  = "descriptors"
 	checkMemory       = "memory"
 	checkDisk         = "disk"
+	checkDiskKind     = "disk kind"
 	checkFsync        = "fsync"
 )
 
 var checkOrder = []string{
 	checkHealth, checkAddress, checkReplication, checkStorage, checkClock, checkVersion, checkReport,
-	checkCertificates, checkDescriptors, checkMemory, checkDisk, checkFsync,
+	checkCertificates, checkDescriptors, checkMemory, checkDisk, checkDiskKind, checkFsync,
 }
 
 // Diagnosis is the result of one check of `ottla doctor`.

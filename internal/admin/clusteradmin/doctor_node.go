@@ -12,6 +12,7 @@ import (
 	"ottla/internal/health"
 	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
+	"ottla/log"
 )
 
 // The thresholds of `ottla doctor`. docs/reference/health.md lists them.
@@ -37,6 +38,9 @@ func diagnoseReport(r *report.Node, others peers) []Diagnosis {
 	all := []Diagnosis{s.diagnoseDescriptors(r.Descriptors), s.diagnoseMemory(r.Memory), s.diagnoseNodeFsync(r, others)}
 	for _, d := range r.Disks {
 		all = append(all, s.diagnoseDisk(d, others.exist))
+		if d.RoundTripSeconds > 0 && d.Offline == "" {
+			all = append(all, s.diagnoseDiskKind(d))
+		}
 	}
 	for _, c := range r.Certificates {
 		all = append(all, s.diagnoseCertificate(c, r.Clock))
@@ -94,6 +98,20 @@ func (s subject) diagnoseDisk(d report.Disk, clustered bool) Diagnosis {
 				finding.DiskFailing.Row().Advice, admin.RoundedSize(d.MinFreeBytes))
 	}
 	return s.finds(checkDisk, StatusOK, "%s", free)
+}
+
+// diagnoseDiskKind makes any disk but a local one a notice, so that it is shown also among several nodes.
+func (s subject) diagnoseDiskKind(d report.Disk) Diagnosis {
+	found := s.finds(checkDiskKind, StatusNotice, "%s on %s counts as %s: its smallest write takes %.2f ms",
+		d.Path, s, d.Kind, d.RoundTripSeconds*1000)
+	switch log.DiskKind(d.Kind) {
+	case log.LocalDisk:
+		found.Status = StatusOK
+		return found
+	case log.RemoteDisk:
+		return found.advise("That is usual for a cloud volume. The node sends it fewer and larger requests")
+	}
+	return found.advise("The disk limits the producers. Give it more throughput and IOPS, or add a log directory")
 }
 
 // diagnoseNodeFsync puts the last seconds beside the last hour, whose median hides a disk that has just become slow.

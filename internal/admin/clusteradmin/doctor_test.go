@@ -56,6 +56,9 @@ func TestEachFindingInANodesReport(t *testing.T) {
 		"problem disk: not returned for 7s":     func(n *report.Node) { n.Disks[0].StalledMs = 7000 },
 		"notice fsync: 20.0 ms":                 func(n *report.Node) { n.Fsync.MedianSeconds = 0.02 },
 		"warning fsync: 80.0 ms":                func(n *report.Node) { n.Fsync.MedianSeconds = 0.08 },
+		"notice disk kind: counts as remote: its smallest write takes 2.00 ms": func(n *report.Node) {
+			n.Disks[0].Kind, n.Disks[0].RoundTripSeconds = "remote", 0.002
+		},
 		"warning certificates: less than 7 days": func(n *report.Node) {
 			n.Clock = n.Certificates[0].Expires.Add(-150 * time.Hour)
 		},

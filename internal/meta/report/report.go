@@ -85,6 +85,9 @@ type Disk struct {
 	Full         bool   `json:"full"`
 	StalledMs    int64  `json:"stalled_ms"`        // the age of a write or fsync that hangs, else 0
 	Offline      string `json:"offline,omitempty"` // why the directory is offline
+	// Kind is a log.DiskKind. RoundTripSeconds is the time of the smallest write, or 0 if that is not known.
+	Kind             string  `json:"kind,omitempty"`
+	RoundTripSeconds float64 `json:"round_trip_seconds,omitempty"`
 	// Probe is the time of a small fsync.
 	Probe        Figure `json:"probe,omitzero"`
 	SteppedAside bool   `json:"stepped_aside,omitempty"`
