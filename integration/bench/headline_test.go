@@ -25,7 +25,7 @@ func TestKafkaIsWarmOnceItStopsGettingCheaper(t *testing.T) {
 
 func TestAReportHasRatiosSeparateTargetsAndValidCharts(t *testing.T) {
 	names := []string{toolRate, backfillRate, backfillP99, memoryPerPartition, latencyP99, "end-to-end p50, ms",
-		idleNodeMemory, keptUp, highestRate}
+		idleNodeMemory, keptUp, highestRate, requestRate, recordRate}
 	for _, l := range limits {
 		names = append(names, l.rateFigure(), l.costFigure())
 	}
@@ -39,7 +39,7 @@ func TestAReportHasRatiosSeparateTargetsAndValidCharts(t *testing.T) {
 			value := map[brokerKind]float64{
 				ottla: 3, ottlaWithTLS: 3, apacheKafka: 10, kafkaWithTLS: 10, ottlaEarlier: 4, earlierWithTLS: 2,
 			}[v.broker]
-			m := measured{CPUPerUnit: value, MBPerS: value, RSSMB: value}
+			m := measured{CPUPerUnit: value, MBPerS: value, RSSMB: value, Seconds: value}
 			for _, name := range names {
 				m.Figures = append(m.Figures, figure{name, value})
 			}

@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// replicatedProduce sends batches with acks=all to a topic with three replicas, over one
-// connection to each leader. The last record of each batch carries an id. The batch's checksum,
-// which the consumer verifies, ties the other records to that one.
+// replicatedProduce sends batches with acks=all to a topic with three replicas. The last record of each batch carries
+// an id. The batch's checksum, which the consumer verifies, ties the other records to that one.
 type replicatedProduce struct {
 	batch, record int     // bytes of the values of a batch, and of one value
+	conns         int     // to each leader; 0 is one
 	bytes         float64 // in all, at scale 1
 }
 
@@ -32,7 +32,9 @@ func (p replicatedProduce) run(ctx context.Context, t *testbed, topic string) (w
 	did.counted, err = t.spent(func() error {
 		g, ctx := errgroup.WithContext(ctx)
 		for _, leader := range leaders {
-			g.Go(func() error { return load.sendTo(ctx, leader) })
+			for n := range max(p.conns, 1) {
+				g.Go(func() error { return load.sendTo(ctx, leader, n) })
+			}
 		}
 		return g.Wait()
 	})
@@ -64,8 +66,8 @@ type batchLoad struct {
 	acks []ack
 }
 
-// sendTo sends batches to the partitions of one leader in turn, until the total is reached.
-func (b *batchLoad) sendTo(ctx context.Context, leader leadership) error {
+// sendTo sends batches to the partitions of one leader in turn, from the one at first, until the total is reached.
+func (b *batchLoad) sendTo(ctx context.Context, leader leadership, first int) error {
 	conn, err := dial(ctx, leader.address)
 	if err != nil {
 		return err
@@ -85,7 +87,7 @@ func (b *batchLoad) sendTo(ctx context.Context, leader leadership) error {
 		if id > b.total {
 			return nil
 		}
-		turn := len(acks) % len(requests)
+		turn := (first + len(acks)) % len(requests)
 		acks = append(acks, ack{position: position{partition: leader.partitions[turn]}, id: id})
 		request := requests[turn]
 		stampBatch(request[len(request)-len(b.batch)-tagsBehind:][:len(b.batch)], id)

@@ -7,8 +7,8 @@ import (
 
 // workloads are all workloads, in the order in which they run by default.
 var workloads = slices.Concat(
-	recordWorkloads, costWorkloads, securityWorkloads, productionWorkloads, queueWorkloads, topicAndGroupWorkloads,
-	ownClusterWorkloads, replicatedWorkloads,
+	recordWorkloads, requestWorkloads, costWorkloads, securityWorkloads, productionWorkloads, queueWorkloads,
+	topicAndGroupWorkloads, ownClusterWorkloads, replicatedWorkloads,
 	consoleWorkloads, registryWorkloads, sqsWorkloads, tieredWorkloads, mirrorWorkloads, icebergWorkloads,
 	backupWorkloads, restWorkloads,
 	disklessWorkloads,
@@ -185,8 +185,8 @@ var ownClusterWorkloads = []workload{
 	},
 }
 
-// replicatedWorkloads share a three-node cluster of each broker. Their topics have 6 partitions,
-// 3 replicas and min.insync.replicas=2. Each run fails if an acknowledged record is missing.
+// replicatedWorkloads share a three-node cluster of each broker. Their topics have 6 partitions unless
+// they say otherwise, 3 replicas and min.insync.replicas=2. Each run fails if an acknowledged record is missing.
 // The produce workloads come first because they warm up Apache Kafka's JVMs, and the failover
 // workloads last because they restart one.
 var replicatedWorkloads = []workload{
@@ -204,9 +204,9 @@ var replicatedWorkloads = []workload{
 	},
 	{
 		name: "cluster-produce-16k",
-		what: "three nodes, 16 KiB batches of 100-byte records, 5 in flight per leader, acks=all",
-		unit: "GB", variants: bothDefaults, comparisons: atDefaults(0.2), goalMB: 400,
-		replicated: replicatedProduce{batch: 16 << 10, record: 100, bytes: 48e6}.run,
+		what: "three nodes, 48 producers, 16 KiB batches of 1 KB records, 96 partitions, 5 in flight, acks=all",
+		unit: "GB", partitions: 96, variants: bothDefaults, comparisons: atDefaults(0.2), goalMB: 400,
+		replicated: replicatedProduce{batch: 16 << 10, record: recordBytes, conns: 16, bytes: 200e6}.run,
 	},
 	{
 		name: "cluster-latency", what: "three nodes, 1,000 records/s of 1 KB from a producer to a consumer, acks=all",

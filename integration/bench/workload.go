@@ -114,9 +114,9 @@ func (w *workload) measured() []variant {
 	return slices.DeleteFunc(slices.Clone(w.variants), func(v variant) bool { return v.broker.isPeer() })
 }
 
-// defaultsOnly leaves out the variants that change the durability of their topic.
+// defaultsOnly leaves out NATS, and the variants that change the durability of their topic.
 func (w workload) defaultsOnly() workload {
-	configured := func(v variant) bool { return v.config != nil && v.name != ottlaHeaderOnly.name }
+	configured := func(v variant) bool { return v.broker.isNATS() || (v.config != nil && v.name != ottlaHeaderOnly.name) }
 	w.variants = slices.DeleteFunc(slices.Clone(w.variants), configured)
 	w.comparisons = slices.DeleteFunc(slices.Clone(w.comparisons),
 		func(c comparison) bool { return configured(c.ours) || configured(c.theirs) })
