@@ -98,12 +98,7 @@ func (ld loader) estimateArrival(s *segment.Segment, active bool) (Arrival, erro
 const slowClockMs = 5000
 
 // unsavedLateMs returns how late a batch can be without an urgent save, given the largest LateMs in the file.
-func unsavedLateMs(savedMs int64) int64 {
-	if savedMs <= slowClockMs {
-		return slowClockMs
-	}
-	return 2 * savedMs
-}
+func unsavedLateMs(savedMs int64) int64 { return 2 * savedMs }
 
 // arrivalFile keeps a log's ottla-arrivals up to date.
 type arrivalFile struct {
