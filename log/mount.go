@@ -21,7 +21,7 @@ func isOwnEntry(name string) bool {
 	_, partition := parsePartitionDir(name)
 	_, future := parseFuture(name)
 	return partition || future || isDeletedDirName(name) || slices.Contains([]string{
-		lockName, ballastName, localStartsName, redo.Names[0], redo.Names[1],
+		lockName, ballastName, probeName, localStartsName, redo.Names[0], redo.Names[1],
 		checkpoint.BootName, checkpoint.MountName, checkpoint.ClockName, checkpoint.ManifestName, checkpoint.MetaName,
 		checkpoint.CleanShutdownName, checkpoint.SecretName, checkpoint.OldKeysName, checkpoint.JoiningName,
 		checkpoint.RecoveryPoints, checkpoint.LogStarts, checkpoint.Cleaned, checkpoint.HighWatermarks,

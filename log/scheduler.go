@@ -142,6 +142,9 @@ func (s *scheduler) setPacing(on bool) {
 }
 
 func (s *scheduler) probe() {
+	if s.dir.err() != nil { // nothing writes to an offline directory
+		return
+	}
 	took := s.dir.fs.RoundTrip(s.dir.join(probeName), localRoundTrip)
 	if took == 0 {
 		return
