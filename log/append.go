@@ -306,11 +306,13 @@ func (l *Log) writeBatches(
 	if err := (arrivalFile{l}).mark(span.MaxTimestamp, arrival); err != nil {
 		return nil, err
 	}
+	if err := l.noteLateness(arrival); err != nil {
+		return nil, err
+	}
 	if err := l.write(active, records, o, now); err != nil {
 		return nil, err
 	}
 	l.arrivals.add(span.NextOffset(), arrival, *l.segments.Load(), now)
-	arrivalFile{l}.noteLateness(arrival)
 	return active, nil
 }
 
@@ -368,9 +370,6 @@ const flushDelay = 5 * time.Millisecond
 func (l *Log) afterAppend(c *Config, bytes int) {
 	l.dir().metrics().appended(bytes)
 	l.dir().space.appended()
-	if l.arrivals.isUrgent.Load() {
-		l.CheckLocalRetention()
-	}
 	if l.dir().store.mustUnpin() {
 		l.syncAndUnpin()
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sort"
 	"sync"
-	"sync/atomic"
 
 	"ottla/log/segment"
 	"ottla/protocol"
@@ -90,9 +89,7 @@ type arrivals struct {
 	spans   []arrivalSpan // ascending by end
 	unsaved bool
 	hasFile bool // guarded by Log.mu alone; see arrivalFile.mark
-	// savedLateMs is the largest LateMs that the file has or is about to get. Log.mu guards it.
-	savedLateMs int64
-	isUrgent    atomic.Bool // see arrivalFile.noteLateness
+	late    lateNote
 }
 
 // after returns the index of the first span that ends after an offset.

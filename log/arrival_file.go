@@ -5,7 +5,6 @@ package log
 
 import (
 	"errors"
-	"io/fs"
 	"log/slog"
 	"path"
 
@@ -30,15 +29,14 @@ func (ld loader) loadArrivals(segs []*segment.Segment, end protocol.Offset) erro
 		n--
 	}
 	var spans []arrivalSpan
-	covered, lateMs := segs[0].Base(), int64(0)
+	covered, lateMs := segs[0].Base(), l.arrivals.late.boundMs
 	for _, s := range stored[:n] {
 		spans = append(spans, arrivalSpan{s.End, Arrival{s.FirstMs, s.LastMs, s.LateMs}})
 		covered = max(covered, s.End)
 	}
-	for _, s := range stored {
+	for _, s := range stored[n:] { // some of their records may be left
 		lateMs = max(lateMs, s.LateMs)
 	}
-	l.arrivals.savedLateMs = lateMs
 	isAhead := false
 	for i, s := range segs {
 		next := end
@@ -55,7 +53,7 @@ func (ld loader) loadArrivals(segs []*segment.Segment, end protocol.Offset) erro
 		if covered > s.Base() { // the segment's first timestamp belongs to an earlier span
 			a.FirstMs = min(spans[len(spans)-1].LastMs, a.LastMs)
 		}
-		a.LateMs = min(unsavedLateMs(lateMs), a.LastMs)
+		a.LateMs = min(lateMs, a.LastMs)
 		spans, isAhead = append(spans, arrivalSpan{next, a}), isAhead || a.LastMs > nowMs()
 	}
 	l.arrivals.reset(spans, n < len(stored) || n < len(spans))
@@ -94,24 +92,9 @@ func (ld loader) estimateArrival(s *segment.Segment, active bool) (Arrival, erro
 	return a, nil
 }
 
-// slowClockMs is more than a busy producer's batches are late.
-const slowClockMs = 5000
-
-// unsavedLateMs returns how late a batch can be without an urgent save, given the largest LateMs in the file.
-func unsavedLateMs(savedMs int64) int64 { return 2 * savedMs }
-
 // arrivalFile keeps a log's ottla-arrivals up to date.
 type arrivalFile struct {
 	log *Log
-}
-
-// noteLateness has the file saved soon if a batch is much later than all that it knows of. A load after a crash would
-// otherwise trust the timestamps of a slow clock. The caller holds Log.mu.
-func (af arrivalFile) noteLateness(a Arrival) {
-	if t := &af.log.arrivals; a.LateMs > unsavedLateMs(t.savedLateMs) && af.log.tp != metadataLog {
-		t.savedLateMs = a.LateMs
-		t.isUrgent.Store(true)
-	}
 }
 
 // mark creates an empty file before the log gets its first timestamp from the future, which a
@@ -121,11 +104,7 @@ func (af arrivalFile) mark(timestamp int64, a Arrival) error {
 	if l.arrivals.hasFile || timestamp-arrivalStepMs <= a.LastMs || timestamp < 0 || l.tp == metadataLog {
 		return nil
 	}
-	f, err := l.dir().fs.Create(path.Join(l.path(), checkpoint.ArrivalsName))
-	if err == nil {
-		err = f.Close()
-	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := createEmpty(l.dir().fs, path.Join(l.path(), checkpoint.ArrivalsName)); err != nil {
 		return l.fileFailed(err)
 	}
 	l.arrivals.hasFile, l.pending.newFiles = true, true
@@ -144,7 +123,6 @@ func (af arrivalFile) isOutdated() bool {
 // caller holds Log.ioLock.
 func (af arrivalFile) save() {
 	l := af.log
-	l.arrivals.isUrgent.Store(false)
 	if l.Err() != nil || !af.isOutdated() {
 		return
 	}
@@ -156,6 +134,9 @@ func (af arrivalFile) save() {
 		}
 	} else if err = draft.Write(l.dir().fs); err == nil {
 		err = draft.Rename(l.dir().fs)
+	}
+	if err == nil {
+		err = l.dropLateNote()
 	}
 	if err == nil {
 		return
@@ -182,13 +163,13 @@ func (af arrivalFile) draft(dir string) (_ checkpoint.Draft, needsSync bool) {
 		t.thin(segs, now)
 	}
 	stored := make([]checkpoint.ArrivalSpan, len(t.spans))
-	t.savedLateMs = 0
 	for i, s := range t.spans {
-		t.savedLateMs = max(t.savedLateMs, s.LateMs)
 		epoch := checkpoint.EpochBefore(l.epochs.entries, s.end)
 		stored[i] = checkpoint.ArrivalSpan{End: s.end, Epoch: epoch, FirstMs: s.FirstMs, LastMs: s.LastMs, LateMs: s.LateMs}
-		needsSync = needsSync || s.LastMs > now || s.LateMs > slowClockMs
+		needsSync = needsSync || s.LastMs > now || s.LateMs > 0
 	}
-	t.unsaved = t.unsaved && dir != l.path()
+	if dir == l.path() { // and not the target of a move
+		t.unsaved, t.late.isNeeded = false, false
+	}
 	return checkpoint.DraftArrivals(dir, l.id, stored), needsSync
 }

@@ -135,20 +135,56 @@ func TestACrashBeforeArrivalsAreSavedTrustsNoTimestamp(t *testing.T) {
 }
 
 func TestACrashMakesNoRecordOfASlowClockArriveEarlier(t *testing.T) {
-	for _, c := range []struct{ firstMs, secondMs int64 }{{hourMs, hourMs + 30_000}, {0, 4000}} {
-		synctest.Test(t, func(t *testing.T) {
-			l := openAging(t, vfs.NewMem())
-			l.write(nowMs()-c.firstMs, 0)
-			l.store.retain()
-			time.Sleep(time.Minute)
-			arrivedMs := nowMs()
-			l.write(arrivedMs-c.secondMs, 0)
-			saveArrivals([]*Log{l.Log}, func(l *Log) bool { return l.arrivals.isUrgent.Load() }) // as the housekeeper does
-			if got := l.crashed().Arrival(1, 2).of(arrivedMs - c.secondMs); got < arrivedMs {
-				t.Errorf("%+v: the arrival is %d ms early", c, arrivedMs-got)
+	events := map[string]func(*agingLog){
+		"nothing": func(*agingLog) {},
+		"a save":  func(l *agingLog) { l.store.retain() },
+		"a move": func(l *agingLog) {
+			other := l.store.dirs[0]
+			if other == l.dir() {
+				other = l.store.dirs[1]
 			}
-		})
+			mustMove(l.t, l.store, l.Log, other.meta.DirectoryID)
+		},
 	}
+	for name, event := range events {
+		for _, lateMs := range [][]int64{{hourMs, hourMs + 30_000}, {0, 4000}, {1500, 1600, 40_000, 1500}, {0, 0, 2000}} {
+			for at := range lateMs {
+				synctest.Test(t, func(t *testing.T) {
+					l := openAging(t, vfs.NewMem())
+					var arrivedMs []int64
+					for i, late := range lateMs {
+						time.Sleep(50 * time.Second)
+						arrivedMs = append(arrivedMs, nowMs())
+						l.write(nowMs()-late, 0)
+						if i == at {
+							event(l)
+						}
+					}
+					l = l.crashed()
+					for i, ms := range arrivedMs {
+						if got := l.Arrival(protocol.Offset(i), protocol.Offset(i+1)).of(ms - lateMs[i]); got < ms {
+							t.Errorf("%v, with %s after batch %d: batch %d is %d ms early", lateMs, name, at, i, ms-got)
+						}
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestASavedLatenessDelaysNoLaterRecordAfterACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := openAging(t, vfs.NewMem())
+		l.write(nowMs()-hourMs, 0)
+		l.store.retain()
+		time.Sleep(3 * time.Hour) // the roll syncs the directory
+		arrivedMs := nowMs()
+		l.write(arrivedMs, 0)
+		time.Sleep(time.Minute)
+		if got := l.crashed().Arrival(1, 2).of(arrivedMs); got != arrivedMs {
+			t.Errorf("the arrival is %d ms late", got-arrivedMs)
+		}
+	})
 }
 
 func TestRecordsOfAnEarlierReleaseStayAsLongAsTheirTimestampsSay(t *testing.T) {

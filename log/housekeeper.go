@@ -44,7 +44,6 @@ func (s *Store) runHousekeeper(ctx context.Context) {
 		}
 		if due := s.localChecks.take(now); len(due) > 0 {
 			s.applyRetention(due)
-			saveArrivals(due, func(l *Log) bool { return l.arrivals.isUrgent.Load() })
 		}
 		if !now.Before(producers) {
 			s.expireProducers()
@@ -112,18 +111,14 @@ func (s *Store) retain() {
 		}
 	}
 	s.applyRetention(logs)
-	saveArrivals(logs, func(l *Log) bool { return arrivalFile{l}.isOutdated() })
-	s.files.CloseIdle()
-}
-
-func saveArrivals(logs []*Log, isDue func(*Log) bool) {
 	for _, l := range logs {
-		if isDue(l) {
+		if file := (arrivalFile{l}); file.isOutdated() {
 			l.lockIO()
-			arrivalFile{l}.save()
+			file.save()
 			l.unlockIO()
 		}
 	}
+	s.files.CloseIdle()
 }
 
 // applyRetention advances the logs' start offsets, makes them durable with one checkpoint, and then drops

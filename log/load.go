@@ -181,6 +181,10 @@ func (ld loader) findSegments() (out []*segment.Segment, restarting bool, err er
 			note = &n
 			continue
 		}
+		if boundMs, ok := parseLateNote(e.Name()); ok {
+			l.arrivals.late.boundMs = max(l.arrivals.late.boundMs, boundMs)
+			continue
+		}
 		if e.Name() == lostProducersName {
 			if err := l.corruption.loadLostProducers(e); err != nil {
 				return nil, false, err

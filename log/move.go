@@ -215,6 +215,9 @@ func (m *move) swap(next []*segment.Segment) (done bool, err error) {
 			return false, m.toFailed(err)
 		}
 	}
+	if err := l.arrivals.late.create(m.to.fs, m.path); err != nil { // the copy's arrivals lack the tail
+		return false, m.toFailed(err)
+	}
 	final := m.to.join(l.tp.String())
 	if err := m.to.fs.Rename(m.path, final); err != nil {
 		return false, m.toFailed(err)

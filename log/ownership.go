@@ -32,16 +32,7 @@ func (d *directory) marker(tp protocol.TopicPartition) string {
 	return path.Join(d.path, tp.String(), fmt.Sprintf("%s%x", markerPrefix, sum[:8]))
 }
 
-func (d *directory) mark(tp protocol.TopicPartition) error {
-	f, err := d.fs.Create(d.marker(tp))
-	if errors.Is(err, fs.ErrExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	return f.Close()
-}
+func (d *directory) mark(tp protocol.TopicPartition) error { return createEmpty(d.fs, d.marker(tp)) }
 
 // unmark turns the marker into the log's empty file of arrivals, if there is none yet. A removal would free an inode
 // while more partitions are being created. Without a journal, a power cut can then leave two names for that inode, and
@@ -58,7 +49,9 @@ func (d *directory) unmark(tp protocol.TopicPartition) error {
 func isPartitionFile(e fs.DirEntry) bool {
 	name := strings.TrimSuffix(e.Name(), ".tmp")
 	_, isNote := parseStartNote(name)
-	return e.Type().IsRegular() && (segment.IsFile(name) || isNote || strings.HasPrefix(name, markerPrefix) ||
+	_, isLateNote := parseLateNote(name)
+	return e.Type().IsRegular() && (segment.IsFile(name) || isNote || isLateNote ||
+		strings.HasPrefix(name, markerPrefix) ||
 		slices.Contains([]string{
 			checkpoint.PartitionName, checkpoint.EpochsName, checkpoint.CorruptRangesName, lostProducersName, restartName,
 			checkpoint.ArrivalsName,

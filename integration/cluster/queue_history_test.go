@@ -92,7 +92,6 @@ func (h *queueHistory) play() {
 			h.replay()
 			h.readAsGroup()
 		case 7:
-			time.Sleep(2 * time.Second)
 			h.disk = h.disk.CrashClone(nil, 0)
 			closeNode(h.t, h.node.Node)
 			h.start()

@@ -4,8 +4,6 @@ package batch
 
 import (
 	"fmt"
-	"math"
-	"strconv"
 	"time"
 
 	"ottla/protocol/queueheader"
@@ -22,24 +20,14 @@ func (o *ValidateOptions) doubtfulDelay(r *Record) string {
 	if !o.looksCopied(r.Timestamp) {
 		return ""
 	}
-	delayMs, hasDelay := headerNumber(r, queueheader.Delay)
+	delayMs, hasDelay := queueheader.Number(r.Headers.Last(queueheader.Delay))
 	if !hasDelay || delayMs <= o.Now-r.Timestamp { // a delay that would be over counts from the arrival
 		return ""
 	}
-	if _, hasFixedTime := headerNumber(r, queueheader.DeliverAt); hasFixedTime {
+	if _, hasFixedTime := queueheader.Number(r.Headers.Last(queueheader.DeliverAt)); hasFixedTime {
 		return ""
 	}
 	return fmt.Sprintf("%s has no clear end, because the timestamp %s is over a day old: "+
 		"correct the producer's clock, or send %s in Unix milliseconds",
 		queueheader.Delay, time.UnixMilli(r.Timestamp).UTC().Format(time.RFC3339), queueheader.DeliverAt)
-}
-
-// headerNumber reads decimal digits, below MaxInt64. A queue ignores any other value.
-func headerNumber(r *Record, name string) (_ int64, ok bool) {
-	value := r.Headers.Last(name)
-	if value == nil {
-		return 0, false
-	}
-	n, err := strconv.ParseUint(string(value), 10, 63)
-	return int64(n), err == nil && n < math.MaxInt64
 }

@@ -36,7 +36,10 @@ func TestADelayWithTwoPossibleEndsIsRefused(t *testing.T) {
 		"LogAppendTime": {behind: 48 * hour, headers: []RecordHeader{delay(49 * hour)}, stamps: true},
 	} {
 		for codec := None; codec <= Zstd; codec++ {
-			for _, size := range []int{5, 2 * windowSize} {
+			for _, size := range []int{5, 2 * windowSize, maxChecked} {
+				if size == maxChecked && codec != Zstd {
+					continue // it is slow, and alike for all codecs
+				}
 				b := NewBuilder()
 				b.Codec = codec
 				b.Add(now-c.behind, nil, bytes.Repeat([]byte("v"), size), c.headers...)

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"ottla/protocol"
+	"ottla/protocol/queueheader"
 )
 
 // walker goes over the records of one batch once, without keeping them. Compressed ones pass through a window of fixed size, so that a record may be as long as it likes:
@@ -233,9 +234,19 @@ func (w *walker) long(h *Header, rec *Record) error {
 	if count < 0 || int64(count)*2 > l.left {
 		l.fail("number of headers")
 	}
+	var delay, deliverAt []byte
 	for i := int32(0); i < count && l.err == nil; i++ {
-		l.sized("header key length", !nullable, 0)
-		l.sized("header value length", nullable, 0)
+		name := l.sized("header key length", !nullable, len(queueheader.DeliverAt)+1)
+		switch value := l.sized("header value length", nullable, queueheader.MaxDigits+1); string(name) {
+		case queueheader.Delay:
+			delay = value
+		case queueheader.DeliverAt:
+			deliverAt = value
+		}
+	}
+	if w.shortenAbove == 0 { // for doubtfulDelay
+		rec.Headers = AppendHeader(rec.Headers, []byte(queueheader.Delay), delay)
+		rec.Headers = AppendHeader(rec.Headers, []byte(queueheader.DeliverAt), deliverAt)
 	}
 	if l.err == nil && l.left > 0 {
 		l.err = protocol.InvalidRecordf("invalid record: %d bytes remain after its headers", l.left)

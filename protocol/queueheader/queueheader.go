@@ -4,6 +4,7 @@ package queueheader
 
 import (
 	"encoding/base64"
+	"math"
 	"strconv"
 )
 
@@ -18,6 +19,18 @@ const (
 // CopiedAfterMs is the age from which an arriving record counts as a copy of an older one. It is more than the error of
 // a clock that is set to the wrong time zone.
 const CopiedAfterMs = 24 * 60 * 60 * 1000
+
+// MaxDigits is the longest number in a header.
+const MaxDigits = 64
+
+// Number reads a header's value: decimal digits, below MaxInt64. A queue ignores any other value.
+func Number(value []byte) (n int64, ok bool) {
+	if len(value) == 0 || len(value) > MaxDigits {
+		return 0, false
+	}
+	u, err := strconv.ParseUint(string(value), 10, 63)
+	return int64(u), err == nil && u < math.MaxInt64
+}
 
 // MaxPriority is the priority that is delivered first.
 const MaxPriority = 9

@@ -173,13 +173,7 @@ func number(e *queue.Entry, value []byte, limit int64) (n int64, ok bool) {
 	if value == nil {
 		return 0, false
 	}
-	ok = len(value) > 0
-	for i := 0; ok && i < len(value); i++ {
-		digit := int64(value[i] - '0')
-		ok = digit <= min(9, limit) && n <= (limit-digit)/10
-		n = n*10 + digit
-	}
-	if !ok {
+	if n, ok = queueheader.Number(value); !ok || n > limit {
 		e.Flags |= queue.Malformed
 		return 0, false
 	}

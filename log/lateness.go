@@ -1,0 +1,96 @@
+package log
+
+// This file keeps the note from which a load learns how late the batches beyond ottla-arrivals were. Without it, a
+// crash would make the timestamps of a slow clock count as arrivals, and delayed jobs would run early.
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"strconv"
+	"strings"
+
+	"ottla/log/vfs"
+)
+
+// lateNotePrefix is followed by milliseconds in the name of an empty file. A name needs no sync of its own.
+const lateNotePrefix = "ottla-late-"
+
+// lateHeadroom is the factor by which the lateness may grow before the note changes again.
+const lateHeadroom = 4
+
+// lateNote bounds Arrival.LateMs for the batches that ottla-arrivals lacks. Log.mu guards it.
+type lateNote struct {
+	boundMs  int64 // 0 without a file
+	isNeeded bool  // a batch was late since the last save of the arrivals began
+}
+
+func parseLateNote(name string) (boundMs int64, ok bool) {
+	digits, ok := strings.CutPrefix(name, lateNotePrefix)
+	if !ok {
+		return 0, false
+	}
+	boundMs, err := strconv.ParseInt(digits, 10, 64)
+	return boundMs, err == nil && boundMs > 0
+}
+
+func (n lateNote) path(dir string) string {
+	return path.Join(dir, lateNotePrefix+strconv.FormatInt(n.boundMs, 10))
+}
+
+// create writes the note, if there is one, into a partition directory.
+func (n lateNote) create(fsys vfs.FS, dir string) error {
+	if n.boundMs == 0 {
+		return nil
+	}
+	return createEmpty(fsys, n.path(dir))
+}
+
+// createEmpty creates a file, unless it exists.
+func createEmpty(fsys vfs.FS, name string) error {
+	f, err := fsys.Create(name)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// noteLateness raises the note before a later batch is written. The flush that acknowledges the batch makes the name
+// durable. The caller holds mu.
+func (l *Log) noteLateness(a Arrival) error {
+	old := &l.arrivals.late
+	if a.LateMs == 0 || l.tp == metadataLog {
+		return nil
+	}
+	if old.isNeeded = true; a.LateMs <= old.boundMs {
+		return nil
+	}
+	next := lateNote{boundMs: lateHeadroom * min(a.LateMs, nowMs()), isNeeded: true}
+	err := l.dir().fs.Rename(old.path(l.path()), next.path(l.path()))
+	if gone(err) {
+		err = next.create(l.dir().fs, l.path())
+	}
+	if err != nil {
+		return l.fileFailed(err)
+	}
+	*old, l.pending.newFiles = next, true
+	return nil
+}
+
+// dropLateNote removes the note once a save has covered all late batches. The caller holds Log.ioLock.
+func (l *Log) dropLateNote() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	note := &l.arrivals.late
+	if note.boundMs == 0 || note.isNeeded {
+		return nil
+	}
+	if err := l.dir().fs.Remove(note.path(l.path())); err != nil && !gone(err) {
+		return err
+	}
+	note.boundMs = 0
+	return nil
+}
