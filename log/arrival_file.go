@@ -6,6 +6,7 @@ package log
 import (
 	"errors"
 	"log/slog"
+	"math"
 	"path"
 
 	"ottla/log/checkpoint"
@@ -30,6 +31,11 @@ func (ld loader) loadArrivals(segs []*segment.Segment, end protocol.Offset) erro
 	}
 	var spans []arrivalSpan
 	covered, lateMs := segs[0].Base(), l.arrivals.late.boundMs
+	if err != nil && !gone(err) {
+		l.dir().logger().Warn("cannot read the arrival times of records; they may be kept longer, and delayed jobs "+
+			"may run late", slog.String("partition", l.tp.String()), slog.Any("error", err))
+		lateMs = math.MaxInt64
+	}
 	for _, s := range stored[:n] {
 		spans = append(spans, arrivalSpan{s.End, Arrival{s.FirstMs, s.LastMs, s.LateMs}})
 		covered = max(covered, s.End)
@@ -56,7 +62,7 @@ func (ld loader) loadArrivals(segs []*segment.Segment, end protocol.Offset) erro
 		a.LateMs = min(lateMs, a.LastMs)
 		spans, isAhead = append(spans, arrivalSpan{next, a}), isAhead || a.LastMs > nowMs()
 	}
-	l.arrivals.reset(spans, n < len(stored) || n < len(spans))
+	l.arrivals.reset(spans, n < len(stored) || n < len(spans) || l.arrivals.late.boundMs > 0)
 	if isAhead { // before arrivalFile.mark can make the next load distrust these timestamps
 		arrivalFile{l}.save()
 	}

@@ -172,6 +172,21 @@ func TestACrashMakesNoRecordOfASlowClockArriveEarlier(t *testing.T) {
 	}
 }
 
+func TestCorruptArrivalsTrustNoSlowClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := openAging(t, vfs.NewMem())
+		arrivedMs := nowMs()
+		l.write(arrivedMs-hourMs, 0)
+		l = l.copied(func(dir string) error {
+			return vfs.WriteFile(l.disk, path.Join(dir, checkpoint.ArrivalsName), []byte("corrupt"))
+		})
+		mustFlush(t, l.Log)
+		if got := l.Arrival(0, 1).of(arrivedMs - hourMs); got != arrivedMs {
+			t.Errorf("the arrival is %d ms early", arrivedMs-got)
+		}
+	})
+}
+
 func TestASavedLatenessDelaysNoLaterRecordAfterACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := openAging(t, vfs.NewMem())

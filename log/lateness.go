@@ -65,12 +65,13 @@ func (l *Log) noteLateness(a Arrival) error {
 	if a.LateMs == 0 || l.tp == metadataLog {
 		return nil
 	}
-	if old.isNeeded = true; a.LateMs <= old.boundMs {
+	old.isNeeded = true
+	if a.LateMs <= old.boundMs {
 		return nil
 	}
 	next := lateNote{boundMs: lateHeadroom * min(a.LateMs, nowMs()), isNeeded: true}
 	err := l.dir().fs.Rename(old.path(l.path()), next.path(l.path()))
-	if gone(err) {
+	if gone(err) { // the first note
 		err = next.create(l.dir().fs, l.path())
 	}
 	if err != nil {

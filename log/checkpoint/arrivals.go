@@ -33,10 +33,11 @@ func arrivalsCRC(id protocol.TopicID, b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(id[:], table), table, b[4:])
 }
 
-// ReadArrivals reads the file in a partition directory. That of another topic is ErrMalformed.
+// ReadArrivals reads the file in a partition directory. An empty one has no spans, and that of another
+// topic is ErrMalformed.
 func ReadArrivals(fsys vfs.FS, dir string, id protocol.TopicID) (spans []ArrivalSpan, err error) {
 	b, err := read(fsys, dir, ArrivalsName, maxTable)
-	if err != nil {
+	if err != nil || len(b) == 0 {
 		return nil, err
 	}
 	be := binary.BigEndian

@@ -78,13 +78,13 @@ func (s *Scanner) EntriesIn(dst []queue.Entry, b []byte, maxDecompressed int, fr
 	return out, nil
 }
 
-// maxSkewMs is how far a timestamp may be from its record's arrival before the producer's clock counts as wrong.
+// maxSkewMs is how far a timestamp may be ahead of its record's arrival before the producer's clock counts as wrong.
 const maxSkewMs = 1000
 
 // Timestamp returns the time from which a record's delay, TTL and aging count. That is its arrival, unless that is
-// unknown, or the timestamp agrees with it and is the more precise.
+// unknown, or the timestamp is just after it.
 func Timestamp(timestamp, arrivedMs int64) int64 {
-	if arrivedMs > 0 && (timestamp < arrivedMs-maxSkewMs || timestamp > arrivedMs+maxSkewMs) {
+	if arrivedMs > 0 && (timestamp < arrivedMs || timestamp > arrivedMs+maxSkewMs) {
 		return arrivedMs
 	}
 	return timestamp

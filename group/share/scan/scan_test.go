@@ -198,7 +198,7 @@ func TestWrongTimestampsCountAsTheArrival(t *testing.T) {
 	const arrivedMs, dayMs = 1_800_000_000_000, 24 * 60 * 60 * 1000
 	for timestamp, want := range map[int64]int64{
 		protocol.NoTimestamp: arrivedMs, 0: arrivedMs, arrivedMs / 1000: arrivedMs, arrivedMs - dayMs: arrivedMs,
-		arrivedMs - maxSkewMs: arrivedMs - maxSkewMs, arrivedMs + maxSkewMs: arrivedMs + maxSkewMs,
+		arrivedMs - 1: arrivedMs, arrivedMs + maxSkewMs: arrivedMs + maxSkewMs,
 		arrivedMs * 1000: arrivedMs,
 	} {
 		if got := Timestamp(timestamp, arrivedMs); got != want {
@@ -210,7 +210,7 @@ func TestWrongTimestampsCountAsTheArrival(t *testing.T) {
 func TestOnlyACopyThatIsNotDueYetKeepsItsTimestampsDueTime(t *testing.T) {
 	const hour, now = 60 * 60 * 1000, 1_800_000_000_000
 	for name, c := range map[string]struct{ behind, late, delay, due int64 }{
-		"a right clock":        {5, 0, hour, hour - 5},
+		"a right clock":        {5, 0, hour, hour},
 		"a slow clock":         {2 * hour, 2 * hour, 3 * hour, 3 * hour},
 		"a fast clock":         {-hour / 2, 0, hour, hour},
 		"a clock of 1970":      {now, now, hour, hour},
