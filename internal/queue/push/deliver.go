@@ -26,11 +26,12 @@ type delivery struct {
 	*settings
 	group, topic string
 	startBy      time.Time // a request that started later could outlast its lease
+	maxRequests  int
+	isAhead      bool // it was leased while all requests were under way
 }
 
 // deliver sends a record, and returns how to end its lease.
-func (q *queue) deliver(d *delivery) (_ lease.Action, isKnown bool) {
-	now := time.Now()
+func (q *queue) deliver(d *delivery, now time.Time) (_ lease.Action, isKnown bool) {
 	if now.After(d.startBy) {
 		return lease.Return, true
 	}
@@ -49,16 +50,6 @@ func (q *queue) deliver(d *delivery) (_ lease.Action, isKnown bool) {
 		q.p.totals.failed.Add(1)
 		q.health.failed(d, p)
 		return lease.Release, true
-	}
-}
-
-// change ends a lease. If that fails, the lease expires and the record is pushed again.
-func (q *queue) change(d *delivery, action lease.Action) {
-	ctx, cancel := context.WithDeadline(q.p.sending, d.startBy.Add(d.timeout+changeWait))
-	defer cancel()
-	err := q.p.o.Leases.ChangeLeases(ctx, q.group, []lease.Change{{Receipt: d.Receipt, Action: action}})[0]
-	if err != nil && !errors.Is(err, lease.ErrFinished) && !errors.Is(err, lease.ErrStale) { // purged or reset
-		q.health.setLeaseError(err)
 	}
 }
 
@@ -81,8 +72,9 @@ func (p *Pusher) post(d *delivery, now time.Time) problem {
 		return problem{causeConnection, text, blame}
 	}
 	defer resp.Body.Close()
-	defer time.AfterFunc(maxBodyWait, cancel).Stop()
-	if resp.StatusCode != http.StatusSwitchingProtocols { // whose body is the connection, which ignores ctx
+	// The body of status 101 is the connection, which ignores ctx.
+	if resp.Body != http.NoBody && resp.StatusCode != http.StatusSwitchingProtocols {
+		defer time.AfterFunc(maxBodyWait, cancel).Stop()
 		_, _ = io.CopyN(io.Discard, resp.Body, maxBodyBytes) // the status alone decides
 	}
 	return statusProblem(resp.StatusCode)

@@ -137,12 +137,14 @@ func (w *world) ChangeLeases(_ context.Context, _ string, changes []lease.Change
 	w.locked(func() { delay = w.changeDelay })
 	time.Sleep(delay)
 	w.locked(func() {
-		w.changes[changes[0].Action]++
+		for _, c := range changes {
+			w.changes[c.Action]++
+		}
 		if !time.Now().Before(w.leaseEnd) {
 			w.t.Error("a request has outlasted its lease")
 		}
 	})
-	return []error{nil}
+	return make([]error, len(changes))
 }
 
 func (w *world) resolve(context.Context, string, string) (found []netip.Addr, _ error) {

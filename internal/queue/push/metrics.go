@@ -40,7 +40,7 @@ func (p *Pusher) Collect(metrics chan<- prometheus.Metric) {
 	}
 	var inFlight, failing int64
 	for _, group := range slices.Sorted(maps.Keys(queues)) {
-		requests := queues[group].requests.Load()
+		requests := int64(queues[group].senders.inFlight())
 		inFlight += requests
 		if cause := queues[group].health.cause(requests > 0); cause != "" && failing < maxFailingSeries {
 			failing++

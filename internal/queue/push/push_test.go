@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -190,6 +191,42 @@ func TestLeadersDivideTheConcurrency(t *testing.T) {
 	}
 }
 
+func TestAQuickEndpointWaitsForNoLease(t *testing.T) {
+	var running, most atomic.Int64
+	endpoint := func(http.ResponseWriter, *http.Request) {
+		most.Store(max(most.Load(), running.Add(1)))
+		time.Sleep(2 * time.Millisecond)
+		running.Add(-1)
+	}
+	inWorld(t, endpoint, func(w *world) {
+		w.pusher.budget.total = 128 << 20
+		// Requests that took turns with their leases would need 500 ms.
+		w.run(350*time.Millisecond, func() { w.backlog["q"], w.leaseDelay = 2000, 2*time.Millisecond })
+		if w.expect(2000, 0, ""); most.Load() > 16 {
+			w.t.Errorf("%d requests at a time", most.Load())
+		}
+	})
+}
+
+func TestRecordsLeasedAheadSpendNoAttemptInAnOutage(t *testing.T) {
+	var requests atomic.Int64
+	endpoint := func(w http.ResponseWriter, _ *http.Request) {
+		n := requests.Add(1)
+		if time.Sleep(time.Millisecond); n > 160 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}
+	inWorld(t, endpoint, func(w *world) {
+		w.pusher.budget.total = 128 << 20
+		w.run(20*time.Millisecond, func() { w.backlog["q"] = 1000 })
+		w.locked(func() {
+			if w.changes[lease.Return] == 0 || w.changes[lease.Release] > 16+throttleAfter {
+				w.t.Errorf("the leases have ended with %v", w.changes)
+			}
+		})
+	})
+}
+
 func TestSlowQueuesLeaveMemoryForAnother(t *testing.T) {
 	var hanging atomic.Int64
 	endpoint := func(w http.ResponseWriter, r *http.Request) {
@@ -254,11 +291,11 @@ func TestRequestsCarryTheRecordSigned(t *testing.T) {
 
 func TestTheRecordIDDependsOnTheRecordAndNotOnItsLease(t *testing.T) {
 	idOf := func(r lease.Record) string {
-		fields, err := (&delivery{Record: r}).metadata()
+		req, err := (&delivery{Record: r, settings: &settings{url: new(url.URL)}}).request(time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
-		return fields["ottla-record-id"]
+		return req.Header.Get("Ottla-Record-Id")
 	}
 	if idOf(lease.Record{}) != idOf(lease.Record{Receipt: lease.Receipt{Incarnation: 5, DeliveryCount: 2, Seal: 1}}) {
 		t.Error("another lease of the same record has another id")
@@ -276,8 +313,13 @@ func TestTheRecordIDDependsOnTheRecordAndNotOnItsLease(t *testing.T) {
 }
 
 func TestTheNextRequestsDoNotWaitForAnOutcomeToBeStored(t *testing.T) {
-	inWorld(t, accept, func(w *world) {
-		w.run(3500*time.Millisecond, func() { w.backlog["q"], w.changeDelay = 20, 3*time.Second })
-		w.expect(20, 0, "") // the concurrency is 16
+	var requests atomic.Int64
+	inWorld(t, func(http.ResponseWriter, *http.Request) { requests.Add(1) }, func(w *world) {
+		w.run(time.Second, func() { w.backlog["q"], w.changeDelay = 20, 3*time.Second })
+		if requests.Load() != 20 { // the concurrency is 16
+			w.t.Errorf("%d requests before the first outcome is stored", requests.Load())
+		}
+		w.run(6*time.Second, func() {})
+		w.expect(20, 0, "")
 	})
 }

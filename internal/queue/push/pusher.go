@@ -1,7 +1,7 @@
 // Package push posts the records of queues to HTTP endpoints. docs/use/push.md is the manual.
 //
 // Each broker pushes the partitions that it leads. A queue has one goroutine, which leases as many records as it
-// may send (queue.go), and one for each request, which accepts or releases its record (deliver.go). Push stores
+// may send (queue.go), and others that send them and then accept or release them (senders.go). Push stores
 // nothing: retries, key order and dead letters are the queue's own.
 //
 //   - A request ends before its lease does. Leases outlive leaders, so two requests never carry one key at a time.
@@ -80,6 +80,7 @@ func (p *Pusher) Assign(led map[string][]protocol.TopicIDPartition) {
 	for group := range led {
 		if p.queues[group] == nil && p.leasing.Err() == nil {
 			q := &queue{p: p, group: group, finished: make(chan struct{}, 1)}
+			q.senders.outcomes = map[protocol.TopicIDPartition][]outcome{}
 			q.health.logger = p.o.Logger.With("group", protocol.Printable(group))
 			p.queues[group] = q
 			p.running.Go(q.run)
@@ -91,7 +92,7 @@ func (p *Pusher) Assign(led map[string][]protocol.TopicIDPartition) {
 func (p *Pusher) assigned(q *queue) (partitions []protocol.TopicIDPartition, active bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.led[q.group]) == 0 && q.requests.Load() == 0 {
+	if len(p.led[q.group]) == 0 && q.leases.Load() == 0 {
 		delete(p.queues, q.group)
 		return nil, false
 	}

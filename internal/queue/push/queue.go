@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/base/async"
 	"ottla/internal/meta/lease"
 	"ottla/protocol"
 )
@@ -28,7 +27,8 @@ type queue struct {
 	p        *Pusher
 	group    string
 	health   health
-	requests atomic.Int64
+	senders  senders
+	leases   atomic.Int64  // of records whose request has not ended
 	finished chan struct{} // holds a token after a request has ended
 	allowed  atomic.Bool   // the guard has passed the destination, and refused no connection since
 	held     int           // bytes of the budget, under its lock
@@ -72,7 +72,7 @@ func (q *queue) step(assigned []protocol.TopicIDPartition) time.Duration {
 		return q.checkDestination(s)
 	}
 	q.health.setRefusal(causeDenied, pl.denial)
-	free, pause := q.health.admit(pl.maxRequests - int(q.requests.Load()))
+	free, pause := q.health.admit(q.senders.maxLeases(pl.maxRequests) - int(q.leases.Load()))
 	switch {
 	case len(pl.partitions) == 0 || free <= 0:
 		return cmp.Or(pause, replanInterval)
@@ -124,26 +124,10 @@ func (q *queue) dispatch(pl *plan, n int) time.Duration {
 		return retryInterval
 	}
 	for _, r := range records {
-		q.start(delivery{
+		q.start(&delivery{
 			Record: r, settings: pl.settings, group: q.group, topic: pl.topics[r.Partition.ID].name, startBy: leasedBy,
+			maxRequests: pl.maxRequests,
 		})
 	}
 	return 0
-}
-
-func (q *queue) start(d delivery) {
-	cost := costOf(&d.Record)
-	q.p.budget.add(&q.held, cost)
-	q.requests.Add(1)
-	q.health.started(&d)
-	q.p.running.Go(func() {
-		action, isKnown := q.deliver(&d)
-		q.requests.Add(-1) // the next lease is then stored together with this outcome
-		async.Signal(q.finished)
-		if isKnown {
-			q.change(&d, action)
-		}
-		q.p.budget.add(&q.held, -cost)
-		async.Signal(q.finished) // the next lease may have lacked this memory
-	})
 }

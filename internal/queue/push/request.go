@@ -5,16 +5,15 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"ottla/internal/base/jsonbytes"
 )
 
 // maxMetadataBytes bounds a record's key and headers as they are sent. Few servers take more.
@@ -26,7 +25,9 @@ func (d *delivery) request(now time.Time) (*http.Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	req := &http.Request{Method: http.MethodPost, URL: d.url, Header: http.Header{}, ContentLength: int64(len(d.Value))}
+	req := &http.Request{
+		Method: http.MethodPost, URL: d.url, Header: make(http.Header, 16), ContentLength: int64(len(d.Value)),
+	}
 	if len(d.Value) > 0 {
 		body := func() io.ReadCloser { return io.NopCloser(bytes.NewReader(d.Value)) }
 		req.Body, req.GetBody = body(), func() (io.ReadCloser, error) { return body(), nil }
@@ -35,10 +36,12 @@ func (d *delivery) request(now time.Time) (*http.Request, error) {
 		password, _ := user.Password()
 		req.SetBasicAuth(user.Username(), password)
 	}
-	var signed []byte
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		req.Header.Set(name, fields[name])
-		signed = fmt.Appendf(signed, "%s:%s\n", name, fields[name])
+	signed := make([]byte, 0, 256)
+	for _, f := range fields {
+		if f.value != "" { // proxies drop an empty header
+			req.Header.Set(f.name, f.value)
+			signed = append(signed, f.name+":"+f.value+"\n"...)
+		}
 	}
 	id, timestamp := d.id(), strconv.FormatInt(now.Unix(), 10)
 	req.Header.Set("User-Agent", "ottla")
@@ -52,7 +55,7 @@ func (d *delivery) request(now time.Time) (*http.Request, error) {
 }
 
 func contentType(value []byte) string {
-	if json.Valid(value) {
+	if jsonbytes.Valid(value) {
 		return "application/json"
 	}
 	return "application/octet-stream"
@@ -74,29 +77,32 @@ func (d *delivery) recordID(key, headers string) string {
 	return fmt.Sprintf("rec_%x", hash.Sum(nil)[:16])
 }
 
-// metadata returns the HTTP headers that Ottla-Signature covers. None is empty, since proxies drop those.
-func (d *delivery) metadata() (map[string]string, error) {
+// field is an HTTP header.
+type field struct{ name, value string }
+
+// metadata returns the HTTP headers that Ottla-Signature covers, by name. An empty one is not sent.
+func (d *delivery) metadata() ([]field, error) {
 	key, headers := escape(d.Key), d.encodeHeaders()
 	if len(key)+len(headers) > maxMetadataBytes {
 		return nil, fmt.Errorf("the key and headers of offset %d of %s-%d exceed %d bytes when encoded",
 			d.Offset, d.topic, d.Partition.Partition, maxMetadataBytes)
 	}
-	fields := map[string]string{
-		"ottla-queue":          escape(d.group),
-		"ottla-topic":          d.topic,
-		"ottla-partition":      strconv.Itoa(int(d.Partition.Partition)),
-		"ottla-offset":         strconv.FormatInt(int64(d.Offset), 10),
-		"ottla-timestamp":      strconv.FormatInt(d.TimestampMs, 10),
-		"ottla-delivery-count": strconv.Itoa(int(d.DeliveryCount)),
-		"ottla-record-id":      d.recordID(key, headers),
-		"ottla-key":            key,
-		"ottla-headers":        headers,
-	}
+	tombstone := ""
 	if d.Value == nil {
-		fields["ottla-tombstone"] = "true"
+		tombstone = "true"
 	}
-	maps.DeleteFunc(fields, func(_, value string) bool { return value == "" })
-	return fields, nil
+	return []field{
+		{"ottla-delivery-count", strconv.Itoa(int(d.DeliveryCount))},
+		{"ottla-headers", headers},
+		{"ottla-key", key},
+		{"ottla-offset", strconv.FormatInt(int64(d.Offset), 10)},
+		{"ottla-partition", strconv.Itoa(int(d.Partition.Partition))},
+		{"ottla-queue", escape(d.group)},
+		{"ottla-record-id", d.recordID(key, headers)},
+		{"ottla-timestamp", strconv.FormatInt(d.TimestampMs, 10)},
+		{"ottla-tombstone", tombstone},
+		{"ottla-topic", d.topic},
+	}, nil
 }
 
 // encodeHeaders returns the record's headers as a query string, in their order. It stops above the limit.
