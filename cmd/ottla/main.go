@@ -17,6 +17,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/base/limits"
 )
 
 func main() {
@@ -25,6 +27,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	log.SetOutput(stderr) // for slog.Default and for libraries
+	limits.TuneGC()
 	root := newRoot()
 	checkBuiltInCommands(root)
 	err := root.ExecuteContext(ctx)

@@ -234,7 +234,6 @@ func (f *serveFlags) serve(c *cobra.Command, wanted *apply.File, announce func(*
 	if limit, err := limits.CgroupMemory(os.DirFS("/")); err == nil && limit > 0 { // the node logs an error
 		limits.LimitRuntime(limit)
 	}
-	limits.TuneGC()
 	n, err := ottla.Start(c.Context(), f.node)
 	if err != nil && c.Context().Err() != nil && errors.Is(err, context.Canceled) {
 		logger.Info("stopped before it was ready", "reason", err)
