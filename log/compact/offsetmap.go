@@ -1,15 +1,14 @@
 package compact
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
+	"hash/maphash"
 	"math/bits"
 
 	"ottla/protocol"
 )
 
-// OffsetMap knows the last offset of each key that was put in, by the first 128 bits of the key's SHA-256: keys themselves take no room, and nobody can make two keys meet
-// (Kafka takes MD5). An entry is 24 bytes; the table grows with the keys, up to its budget.
+// OffsetMap knows the last offset of each key that was put in, by a hash of 128 bits, so keys themselves take no room.
+// An entry is 24 bytes; the table grows with the keys, up to its budget.
 //
 // The table is cut into shards by the hash's first byte, which grow one at a time, so that growing takes little more room than what is there.
 type OffsetMap struct {
@@ -163,7 +162,9 @@ func (m *OffsetMap) grow(s *shard) bool {
 	return true
 }
 
+// seeds are secret, so that nobody can choose two keys with one hash. Kafka's MD5 allows that.
+var seeds = [...]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+
 func hash(key []byte) (high, low uint64) {
-	sum := sha256.Sum256(key)
-	return binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])
+	return maphash.Bytes(seeds[0], key), maphash.Bytes(seeds[1], key)
 }
