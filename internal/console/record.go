@@ -78,7 +78,7 @@ func (r *request) readRecord() (*wholeRecord, error) {
 func copyRecord(p *partitionLayout, record *batch.Record) *wholeRecord {
 	w := &wholeRecord{
 		partition: p, Offset: int64(record.Offset), Time: time.UnixMilli(record.Timestamp),
-		stored: clientRecord(p, record), HeaderCount: record.Headers.Len(),
+		stored: new(clientRecord(p, record)), HeaderCount: record.Headers.Len(),
 	}
 	w.stored.Key, w.stored.Value = bytes.Clone(record.Key), bytes.Clone(record.Value)
 	for i, h := range w.stored.Headers {

@@ -202,8 +202,8 @@ func decodeScalar(b []byte, format string) decoded {
 }
 
 // clientRecord returns a record in the form that decoders and searches take. It shares r's memory.
-func clientRecord(p *partitionLayout, r *batch.Record) *kgo.Record {
-	record := &kgo.Record{
+func clientRecord(p *partitionLayout, r *batch.Record) kgo.Record {
+	record := kgo.Record{
 		Topic: p.topic.Name, Partition: p.Partition, Offset: int64(r.Offset), Timestamp: time.UnixMilli(r.Timestamp),
 		Key: r.Key, Value: r.Value,
 	}

@@ -58,7 +58,7 @@ type exportedHeader struct {
 
 // exported returns nil for a record that does not match.
 func (s *recordScan) exported(p *partitionScan, stored *batch.Record, outcome admin.Outcome) *exportedRecord {
-	r := clientRecord(p.partitionLayout, stored)
+	r := new(clientRecord(p.partitionLayout, stored))
 	matches := s.filter.accepts(r, s.decoder)
 	undecoded := s.filter.undecoded.Swap(nil)
 	if !matches && undecoded == nil {

@@ -1,8 +1,12 @@
 package console
 
 import (
+	"cmp"
 	"slices"
+	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/log/batch"
@@ -16,6 +20,7 @@ const (
 	// A partition's fetches begin small, because a page of a topic with many partitions needs little
 	// of each, and grow as long as more is needed.
 	firstFetchBytes, maxFetchBytes = 64 << 10, 1 << 20
+	scanLanes                      = 3
 	maxWindow                      = 1 << 32
 )
 
@@ -67,9 +72,11 @@ func (s *recordScan) add(p *partitionLayout, from, to int64) {
 
 func (p *partitionScan) exhausted() bool { return p.err != nil || p.from >= p.to }
 
-// run returns up to a page of rows. fetch must call consume for the partitions that it is given, or
-// set their err. Once spent reports true and the scan has advanced, run takes what has been found
-// without waiting for the partitions that lag behind.
+func (p *partitionScan) isHungry() bool { return len(p.rows) == 0 && !p.exhausted() }
+
+// run returns up to a page of rows. fetch must call consume for the partitions that it is given, or set their err.
+// Once spent reports true and the scan has advanced, run takes what has been found without waiting for the partitions
+// that lag behind. Both functions are called concurrently.
 func (s *recordScan) run(fetch func([]*partitionScan) error, spent func() bool) ([]recordRow, error) {
 	var rows []recordRow
 	for len(rows) < pageSize {
@@ -77,14 +84,14 @@ func (s *recordScan) run(fetch func([]*partitionScan) error, spent func() bool) 
 		var best *partitionScan
 		for _, p := range s.partitions {
 			switch {
-			case len(p.rows) == 0 && !p.exhausted():
+			case p.isHungry():
 				hungry = append(hungry, p)
 			case len(p.rows) > 0 && (best == nil || s.precedes(&p.rows[0], &best.rows[0])):
 				best = p
 			}
 		}
 		if len(hungry) > 0 && (s.read == 0 || !spent()) {
-			if err := s.feed(hungry, fetch); err != nil {
+			if err := s.feed(hungry, fetch, spent); err != nil {
 				return nil, err
 			}
 			continue
@@ -97,15 +104,28 @@ func (s *recordScan) run(fetch func([]*partitionScan) error, spent func() bool) 
 	return rows, nil
 }
 
-func (s *recordScan) feed(hungry []*partitionScan, fetch func([]*partitionScan) error) error {
+// feed fetches until each partition has a row or has ended, or the time is spent. It does so in lanes, so that one
+// fetches while another searches.
+func (s *recordScan) feed(hungry []*partitionScan, fetch func([]*partitionScan) error, spent func() bool) error {
 	for _, p := range hungry {
 		s.read += p.to - p.from
 	}
-	err := fetch(hungry)
+	var lanes sync.WaitGroup
+	errs := make([]error, min(scanLanes, len(hungry)))
+	for i := range errs {
+		lane := slices.Clone(hungry[i*len(hungry)/len(errs) : (i+1)*len(hungry)/len(errs)])
+		lanes.Go(func() {
+			for isFirst := true; len(lane) > 0 && errs[i] == nil && (isFirst || !spent()); isFirst = false {
+				errs[i] = fetch(lane)
+				lane = slices.DeleteFunc(lane, func(p *partitionScan) bool { return !p.isHungry() })
+			}
+		})
+	}
+	lanes.Wait()
 	for _, p := range hungry {
 		s.read -= p.to - p.from
 	}
-	return err
+	return cmp.Or(errs...)
 }
 
 func (s *recordScan) precedes(a, b *recordRow) bool {
@@ -128,8 +148,9 @@ func (s *recordScan) consume(p *partitionScan, f admin.Fetched) {
 	keep := min(pageSize, max(4, maxBufferedRows/len(s.partitions)))
 	start, dropped := s.fetchOffset(p), false
 	var rows []recordRow
+	r := new(kgo.Record)
 	reached, err := f.WalkOutcomes(start, p.to, s.aborted, func(stored *batch.Record, outcome admin.Outcome) bool {
-		r := clientRecord(p.partitionLayout, stored)
+		*r = clientRecord(p.partitionLayout, stored)
 		if !s.filter.accepts(r, s.decoder) {
 			return true
 		}

@@ -157,6 +157,9 @@ func poll(r *request, in *instance) error {
 		if failure != nil {
 			return false
 		}
+		if len(out) > bufferBytes/32 && cap(out) < bufferBytes { // append would copy a full answer many times
+			out = slices.Grow(out, bufferBytes)
+		}
 		var longer []byte
 		longer, failure = r.renderV2(ctx, append(out, ','), decoder, in.format, p, record)
 		if failure == nil {

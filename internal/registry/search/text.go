@@ -39,42 +39,51 @@ func (t Text) In(content []byte) bool {
 		return t.IsEmpty()
 	}
 	var buffer [1024]byte
-	lower := appendLower(buffer[:0], content)
+	lower := toLower(buffer[:], content)
 	if bytes.Contains(lower, t.lower) {
 		return true
+	}
+	hasEscape := bytes.IndexByte(content, '\\') >= 0
+	if !hasEscape && t.isPlain && !t.hasPunctuation {
+		return false
 	}
 	start := bytes.TrimLeft(content, "\ufeff"+space)
 	if isJSON := len(start) > 0 && bytes.ContainsAny(start[:1], `{["`); !isJSON {
 		return false
 	}
-	hasEscape := bytes.IndexByte(content, '\\') >= 0
 	if hasEscape {
-		lower = appendLower(lower[:0], unescape(content))
+		lower = toLower(lower, unescape(content))
 	}
 	if t.hasPunctuation {
 		lower = compact(lower)
-	} else if !hasEscape && t.isPlain {
-		return false
 	}
 	return bytes.Contains(lower, t.compact) || bytes.Contains(lower, t.unescaped)
 }
 
-// appendLower appends bytes.ToLower(text). It takes ASCII eight bytes at a time.
-func appendLower(dst, text []byte) []byte {
-	const each = 0x0101010101010101
-	for ; len(text) >= 8; text = text[8:] {
-		word := binary.LittleEndian.Uint64(text)
-		if word&(0x80*each) != 0 {
+// toLower is bytes.ToLower into a buffer, if that is large enough. It takes ASCII 16 bytes at a time.
+func toLower(buffer, text []byte) []byte {
+	dst := slices.Grow(buffer[:0], len(text))[:len(text)]
+	for room := dst; len(text) >= 16 && len(room) >= 16; text, room = text[16:], room[16:] {
+		a, b := binary.LittleEndian.Uint64(text), binary.LittleEndian.Uint64(text[8:])
+		if (a|b)&(0x80*eachByte) != 0 {
 			break
 		}
-		// The sums set a byte's top bit from 'A' on, and after 'Z'.
-		isUpper := ((word + (0x80-'A')*each) ^ (word + (0x80-'Z'-1)*each)) & (0x80 * each)
-		dst = binary.LittleEndian.AppendUint64(dst, word|isUpper>>2)
+		binary.LittleEndian.PutUint64(room, lowerASCII(a))
+		binary.LittleEndian.PutUint64(room[8:], lowerASCII(b))
 	}
+	dst = dst[:len(dst)-len(text)]
 	for _, r := range string(text) {
 		dst = utf8.AppendRune(dst, unicode.ToLower(r))
 	}
 	return dst
+}
+
+const eachByte = 0x0101010101010101
+
+// lowerASCII lowers eight characters. The sums set a byte's top bit from 'A' on, and after 'Z'.
+func lowerASCII(word uint64) uint64 {
+	isUpper := ((word + (0x80-'A')*eachByte) ^ (word + (0x80-'Z'-1)*eachByte)) & (0x80 * eachByte)
+	return word | isUpper>>2
 }
 
 const punctuation = "{}[]:,"

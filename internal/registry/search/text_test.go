@@ -14,7 +14,7 @@ func TestLowerCaseIsTheLibrarysAtEveryPosition(t *testing.T) {
 	for _, insert := range inserts {
 		for at := range len(text) {
 			mixed := []byte(text[:at] + insert + text[at:])
-			if got, want := appendLower(nil, mixed), bytes.ToLower(mixed); !bytes.Equal(got, want) {
+			if got, want := toLower(nil, mixed), bytes.ToLower(mixed); !bytes.Equal(got, want) {
 				t.Fatalf("%q becomes %q, want %q", mixed, got, want)
 			}
 		}
