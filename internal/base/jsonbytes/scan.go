@@ -4,6 +4,7 @@ package jsonbytes
 
 import (
 	"bytes"
+	"math/bits"
 	"strings"
 )
 
@@ -24,6 +25,17 @@ var isPlain = func() (table [256]bool) {
 // SkipPlain returns the position of the first quote, backslash, control character or non-ASCII byte from at on, or
 // the length of the text.
 func SkipPlain[T string | []byte](text T, at int) int {
+	const each = 0x0101010101010101
+	for ; at+8 <= len(text); at += 8 {
+		b := text[at : at+8]
+		word := uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 |
+			uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
+		// A subtraction sets the top bit of the first byte that is too small. Later bytes do not matter.
+		special := (word | (word - ' '*each) | ((word ^ '"'*each) - each) | ((word ^ '\\'*each) - each)) & (0x80 * each)
+		if special != 0 {
+			return at + bits.TrailingZeros64(special)/8
+		}
+	}
 	for at < len(text) && isPlain[text[at]] {
 		at++
 	}

@@ -21,6 +21,11 @@ type node struct {
 
 func (n *node) isFalse() bool { return n != nil && n.source.is(booleanType) && !n.source.isTrue() }
 
+func (n *node) checksOnlyType() bool {
+	return n.enum == nil && n.constant == nil && n.ref == nil && n.dynamicRef == nil && n.logic == nil &&
+		n.strings == nil && n.numbers == nil && n.arrays == nil && n.objects == nil
+}
+
 // dynamicRef is a $dynamicRef or a $recursiveRef. The outermost resource with the anchor overrides the target.
 type dynamicRef struct {
 	target *node

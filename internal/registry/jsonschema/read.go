@@ -24,10 +24,10 @@ type reader struct {
 	text      string
 	at        int
 	values    int
-	stack     []value // the children of the arrays and objects that are open
-	closed    []value // the memory for the children of those that are closed
-	order     []int32 // for sorting an object's properties
-	nonFinite bool    // take NaN and Infinity, as strings
+	stack     []value  // the children of the arrays and objects that are open
+	closed    []value  // the memory for the children of those that are closed
+	order     []uint64 // for sorting an object's properties
+	nonFinite bool     // take NaN and Infinity, as strings
 }
 
 // readSchema is as tolerant as Confluent's registry, which ignores what follows the closing brace.
@@ -126,15 +126,30 @@ func (r *reader) children(closing byte, depth int) ([]value, error) {
 
 // appendSorted appends properties by name. A repeated name gets its first position and its last value.
 func (r *reader) appendSorted(unique, properties []value) []value {
+	// Most names differ in their first five bytes, and numbers are sorted much faster than texts.
+	const indexBits = 24 // see maxValues
 	r.order = r.order[:0]
 	for i := range properties {
-		r.order = append(r.order, int32(i))
+		var key uint64
+		for at, name := 0, properties[i].name; at < min(5, len(name)); at++ {
+			key |= uint64(name[at]) << (56 - 8*at)
+		}
+		r.order = append(r.order, key|uint64(i))
 	}
-	slices.SortFunc(r.order, func(a, b int32) int {
-		return cmp.Or(strings.Compare(properties[a].name, properties[b].name), int(a-b))
-	})
-	for _, i := range r.order {
-		p := &properties[i]
+	slices.Sort(r.order)
+	property := func(key uint64) *value { return &properties[key%(1<<indexBits)] }
+	for start, end := 0, 1; start < len(r.order); start, end = end, end+1 {
+		for end < len(r.order) && r.order[end]>>indexBits == r.order[start]>>indexBits {
+			end++
+		}
+		if end-start > 1 {
+			slices.SortFunc(r.order[start:end], func(a, b uint64) int {
+				return cmp.Or(strings.Compare(property(a).name, property(b).name), cmp.Compare(a, b))
+			})
+		}
+	}
+	for _, key := range r.order {
+		p := property(key)
 		if last := len(unique) - 1; last >= 0 && unique[last].name == p.name {
 			p.position, unique = unique[last].position, unique[:last]
 		}
@@ -213,11 +228,12 @@ func (r *reader) number() (value, error) {
 }
 
 func (r *reader) digits() int {
-	start := r.at
-	for r.at < len(r.text) && '0' <= r.text[r.at] && r.text[r.at] <= '9' {
-		r.at++
+	start, end := r.at, r.at
+	for end < len(r.text) && r.text[end]-'0' <= 9 {
+		end++
 	}
-	return r.at - start
+	r.at = end
+	return end - start
 }
 
 func (r *reader) skipSpace() {

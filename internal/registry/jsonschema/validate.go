@@ -148,6 +148,9 @@ func (v *validator) check(n *node, x *value, outer evaluated) bool {
 			schema.ErrLimit, maxAppliedDepth))
 		return false
 	}
+	if n.checksOnlyType() { // as most properties do
+		return v.checkValue(n, x)
+	}
 	var seen evaluated
 	rest := n.unevaluated(x.typ)
 	if outer != nil || rest != nil {
@@ -155,7 +158,8 @@ func (v *validator) check(n *node, x *value, outer evaluated) bool {
 	}
 	v.scope = append(v.scope, n.resource)
 	valid := v.checkValue(n, x) && v.checkByType(n, x, seen) &&
-		v.check(n.ref, x, seen) && v.check(v.target(n.dynamicRef), x, seen) &&
+		(n.ref == nil || v.check(n.ref, x, seen)) &&
+		(n.dynamicRef == nil || v.check(v.target(n.dynamicRef), x, seen)) &&
 		(n.logic == nil || v.checkLogic(n.logic, x, seen)) &&
 		(rest == nil || v.checkUnevaluated(rest, x, seen))
 	v.scope = v.scope[:len(v.scope)-1]
@@ -208,9 +212,6 @@ func hasType(x *value, types []jsonType) bool {
 }
 
 func (v *validator) target(ref *dynamicRef) *node {
-	if ref == nil {
-		return nil
-	}
 	for i := 0; ref.anchor != "" && i < len(v.scope) && v.spendOn(ref.anchor); i++ {
 		if n := v.scope[i].dynamic[ref.anchor]; n != nil {
 			return n

@@ -104,8 +104,11 @@ func (v *validator) checkObject(r *objectRules, x *value, seen evaluated) bool {
 		if r.names != nil && !v.check(r.names, &value{typ: stringType, text: name}, nil) {
 			return v.fail(property, "the name violates propertyNames", nil)
 		}
-		if !v.spendOn(name) || !v.checkProperty(r, property, i, seen) ||
-			!v.checkRequired(r.dependentNames[name], x) || !v.check(r.dependentSchemas[name], x, seen) {
+		if !v.spendOn(name) || !v.checkProperty(r, property, i, seen) {
+			return false
+		}
+		if len(r.dependentNames)+len(r.dependentSchemas) > 0 &&
+			!(v.checkRequired(r.dependentNames[name], x) && v.check(r.dependentSchemas[name], x, seen)) {
 			return false
 		}
 	}
