@@ -104,16 +104,17 @@ type Boundary struct {
 
 // Floor is the nearest batch that the index knows at or before the one that holds offset.
 func (s *Segment) Floor(offset protocol.Offset) (Boundary, error) {
-	return s.lookup(byOffset, int64(offset-s.base))
+	return s.lookup(byOffset, int64(offset-s.base), new(batch.Header))
 }
 
 // FloorPosition is the last batch that the index knows and that begins at or before position.
 func (s *Segment) FloorPosition(position int64) (Boundary, error) {
-	return s.lookup(byPosition, position)
+	return s.lookup(byPosition, position, new(batch.Header))
 }
 
-// lookup asks the offset index, and believes it only if the batch that it points to is the one it says. Otherwise the index is built anew, once.
-func (s *Segment) lookup(f field, key int64) (Boundary, error) {
+// lookup asks the offset index, and believes it only if the batch that it points to is the one it says. Otherwise the
+// index is built anew, once. head is that batch's header, unless the result is at position 0.
+func (s *Segment) lookup(f field, key int64, head *batch.Header) (Boundary, error) {
 	if err := s.ready(); err != nil {
 		return Boundary{}, err
 	}
@@ -125,7 +126,7 @@ func (s *Segment) lookup(f field, key int64) (Boundary, error) {
 			return first, err
 		}
 		at := Boundary{Position: byPosition.key(e[:])}
-		ok, err = s.startsBatch(&at, s.base+protocol.Offset(byOffset.key(e[:])))
+		ok, err = s.startsBatch(&at, s.base+protocol.Offset(byOffset.key(e[:])), head)
 		if err != nil || ok {
 			return at, err
 		}
@@ -138,8 +139,9 @@ func (s *Segment) lookup(f field, key int64) (Boundary, error) {
 	}
 }
 
-// startsBatch tells whether the batch that ends with offset last begins at at.Position, and fills in at.Offset if it does.
-func (s *Segment) startsBatch(at *Boundary, last protocol.Offset) (bool, error) {
+// startsBatch tells whether the batch that ends with offset last begins at at.Position. If so, it fills in at.Offset
+// and head.
+func (s *Segment) startsBatch(at *Boundary, last protocol.Offset, head *batch.Header) (bool, error) {
 	if at.Position < 0 || at.Position+batch.HeaderSize > s.Size() {
 		return false, nil
 	}
@@ -153,8 +155,8 @@ func (s *Segment) startsBatch(at *Boundary, last protocol.Offset) (bool, error) 
 	if err := readFull(h, b[:batch.HeaderSize], at.Position); err != nil {
 		return false, err
 	}
-	var head batch.Header
-	if batch.ParseHeader(b[:batch.HeaderSize], &head) != nil || head.LastOffset() != last && !sabotage.On(sabotage.TrustIndex) {
+	if batch.ParseHeader(b[:batch.HeaderSize], head) != nil ||
+		head.LastOffset() != last && !sabotage.On(sabotage.TrustIndex) {
 		return false, nil
 	}
 	at.Offset = head.BaseOffset

@@ -98,7 +98,7 @@ func notCorruption(err error) error {
 // indexedBatch is the batch that an entry of the offset index names, if it is there and its CRC is right.
 func (s *Segment) indexedBatch(e *entry) (Boundary, bool, error) {
 	at := Boundary{Position: byPosition.key(e[:])}
-	ok, err := s.startsBatch(&at, s.base+protocol.Offset(byOffset.key(e[:])))
+	ok, err := s.startsBatch(&at, s.base+protocol.Offset(byOffset.key(e[:])), new(batch.Header))
 	if err != nil || !ok {
 		return at, false, err
 	}

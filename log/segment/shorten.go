@@ -3,6 +3,7 @@ package segment
 import (
 	"time"
 
+	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -55,7 +56,7 @@ func (s *Segment) takeIndexes(from *Segment, size, first, interval int64) error 
 		return s.walk(s.before, size, interval)
 	}
 	last := s.base + protocol.Offset(byOffset.key(newest[:]))
-	if ok, err := from.startsBatch(&at, last); err != nil {
+	if ok, err := from.startsBatch(&at, last, new(batch.Header)); err != nil {
 		return err
 	} else if !ok {
 		return s.walk(s.before, size, interval) // the index is not to be believed

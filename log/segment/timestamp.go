@@ -161,7 +161,8 @@ func (s *Segment) scan(
 		if err != nil || !ok {
 			return Stamp{}, false, err
 		}
-		if isProven = isProven && c.Header.BaseOffset == next; !batchFits(&c.Header) {
+		isProven = isProven && c.Header.BaseOffset == next
+		if !batchFits(&c.Header) {
 			continue
 		}
 		if only, single := c.Header.Only(); single && recordFits(&only) {
@@ -211,19 +212,18 @@ func (s *Segment) confirmTime(ts int64, last protocol.Offset) (near Boundary, ok
 		return near, false, err
 	}
 	defer h.Release()
-	if near, err = s.Floor(last); err != nil {
+	var head batch.Header
+	if near, err = s.lookup(byOffset, int64(last-s.base), &head); err != nil {
 		return near, false, err
 	}
 	var c Cursor
 	c.Start(h, near.Position, s.Size())
 	defer c.Close()
-	for {
+	for isRead := near.Position > 0; !isRead || head.LastOffset() < last; isRead, head = true, c.Header {
 		if ok, err := c.Next(); err != nil || !ok {
 			return near, false, err
 		}
-		if c.Header.LastOffset() >= last {
-			matches := c.Header.LastOffset() == last && c.Header.MaxTimestamp == ts
-			return near, matches || sabotage.On(sabotage.TrustIndex), nil
-		}
 	}
+	matches := head.LastOffset() == last && head.MaxTimestamp == ts
+	return near, matches || sabotage.On(sabotage.TrustIndex), nil
 }
