@@ -7,7 +7,7 @@ import (
 
 // A server keeps at most maxSpareWriters goroutines for later responses, and each for at most spareWriterTime.
 const (
-	maxSpareWriters = 32
+	maxSpareWriters = 512
 	spareWriterTime = 5 * time.Second
 )
 
