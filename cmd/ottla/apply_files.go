@@ -6,19 +6,19 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"ottla/internal/admin/apply"
 	"ottla/internal/base/charset"
+	"ottla/internal/base/lazy"
 )
 
 // maxApplyBytes bounds all files of one run together.
 const maxApplyBytes = 32 << 20
 
-var strimziInJSON = regexp.MustCompile(`"apiVersion"\s*:\s*"kafka\.strimzi\.io`)
+var strimziInJSON = lazy.Regexp(`"apiVersion"\s*:\s*"kafka\.strimzi\.io`)
 
 // readApplyFiles takes files, directories, and "-" for standard input.
 func readApplyFiles(c *cobra.Command, names ...string) (*apply.File, error) {
@@ -119,5 +119,5 @@ func isStrimziJSON(path string) (bool, error) {
 	if errors.Is(err, charset.ErrInvalid) { // if it is a resource, reading it as one reports that
 		err = nil
 	}
-	return strimziInJSON.Match(text), err
+	return strimziInJSON().Match(text), err
 }

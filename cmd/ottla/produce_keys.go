@@ -3,18 +3,19 @@ package main
 import (
 	"bytes"
 	"errors"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/base/lazy"
 )
 
-var separatorEscape = regexp.MustCompile(`\\([tr\\]|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|[0-3][0-7]{2}|0)`)
+var separatorEscape = lazy.Regexp(`\\([tr\\]|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|[0-3][0-7]{2}|0)`)
 
 // parseSeparator replaces the escapes of --key-separator. Any other backslash stands for itself.
 func parseSeparator(text string) ([]byte, error) {
-	separator := separatorEscape.ReplaceAllStringFunc(text, func(escape string) string {
+	separator := separatorEscape().ReplaceAllStringFunc(text, func(escape string) string {
 		if escape == `\0` {
 			return "\x00"
 		}

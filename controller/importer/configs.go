@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"ottla/controller/image"
 	"ottla/controller/kraft"
+	"ottla/internal/base/lazy"
 	"ottla/protocol/config"
 )
 
@@ -183,7 +183,7 @@ func describeResource(r kraft.Resource) string {
 
 // configName matches the names that are safe to show. A line of a key or a JAAS entry that lacks its
 // backslash is parsed as a name too.
-var configName = regexp.MustCompile(`^[a-z]+(\.[a-z0-9_-]+)+$`)
+var configName = lazy.Regexp(`^[a-z]+(\.[a-z0-9_-]+)+$`)
 
 // chooseFileSettings deals with what Kafka's file sets besides the topic defaults.
 func (j *job) chooseFileSettings(defaults map[string]bool) error {
@@ -193,7 +193,7 @@ func (j *job) chooseFileSettings(defaults map[string]bool) error {
 		d, value := config.Lookup(config.Broker, name), strings.TrimSpace(j.Properties[name])
 		switch {
 		case defaults[name], j.isCarried(name):
-		case d == nil && !configName.MatchString(name):
+		case d == nil && !configName().MatchString(name):
 			unknown++
 		case name == "node.id" || name == "broker.id":
 			if id := j.nodeResource().Name; value != id && value != "-1" {

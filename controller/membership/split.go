@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/base/bootstrap"
+	"ottla/internal/base/lazy"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -37,9 +37,7 @@ const (
 
 // claimPattern matches what follows claimPrefix. A stranger chooses these strings, which reach the log
 // and the configs.
-var claimPattern = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^([\w+/=.:-]{1,64}) (-?\d{1,10}) ([\w.:%\[\]-]{1,262}) ([\w.:%\[\]-]{1,262})$`)
-})
+var claimPattern = lazy.Regexp(`^([\w+/=.:-]{1,64}) (-?\d{1,10}) ([\w.:%\[\]-]{1,262}) ([\w.:%\[\]-]{1,262})$`)
 
 // splitState is what a node knows about second clusters. It is safe for concurrent use.
 type splitState struct {

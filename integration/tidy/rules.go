@@ -221,6 +221,7 @@ var Rules = []Rule{
 	{"internal/base/nullable", nil, "conversions"},
 	{"internal/base/jsonfield", nil, "reads the errors of encoding/json"},
 	{"internal/base/jsonbytes", nil, "knows JSON, and no type of ours"},
+	{"internal/base/lazy", nil, "knows the standard library"},
 	{"internal/base/charset", nil, "turns bytes into text"},
 	{"internal/base/tagged", nil, "knows no tag by name"},
 	{"internal/base/async", nil, "knows channels and contexts, and nothing of ours"},
@@ -380,7 +381,7 @@ var Fields = []string{
 	"internal/base/marker", "internal/base/metric", "internal/base/nullable", "internal/base/tagged",
 	"internal/base/tableconfig", "internal/base/phrase", "internal/base/remedy", "internal/meta/finding",
 	"internal/meta/private", "internal/meta/trash", "internal/base/fair", "internal/base/jsonfield",
-	"internal/base/charset", "internal/base/jsonbytes",
+	"internal/base/charset", "internal/base/jsonbytes", "internal/base/lazy",
 }
 
 // Budget is the process's memory budget. Every package may import it: it has no effect without a limit, and the

@@ -3,11 +3,11 @@ package console
 import (
 	"cmp"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/lazy"
 	"ottla/internal/base/remedy"
 )
 
@@ -66,7 +66,7 @@ type advicePart struct {
 }
 
 // quoted matches a quoted command, or else what stands between backticks.
-var quoted = regexp.MustCompile("[\"'`]ottla ([\\w .=-]+)[\"`]|'ottla ([a-z ]+)'|`[^`]*`")
+var quoted = lazy.Regexp("[\"'`]ottla ([\\w .=-]+)[\"`]|'ottla ([a-z ]+)'|`[^`]*`")
 
 // advise prepares a message for the template "advised". l is actionLinks, or nil in a read-only console.
 func (l links) advise(text string, remedies []remedy.Remedy) (parts []advicePart) {
@@ -79,7 +79,7 @@ func (l links) advise(text string, remedies []remedy.Remedy) (parts []advicePart
 			return slices.Concat(l.advise(before, remedies), linkParts(words, r), l.advise(after, remedies))
 		}
 	}
-	for _, m := range quoted.FindAllStringSubmatch(text, -1) {
+	for _, m := range quoted().FindAllStringSubmatch(text, -1) {
 		before, after, _ := strings.Cut(text, m[0])
 		parts, text = append(parts, advicePart{Text: before}), after
 		command := remedy.Action(m[1] + m[2])

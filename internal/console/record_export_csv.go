@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
-	"sync"
+
+	"ottla/internal/base/lazy"
 )
 
 // spreadsheetDigits is the precision of a spreadsheet's numbers.
@@ -15,11 +15,9 @@ const spreadsheetDigits = 15
 
 // convertibleText matches text that a spreadsheet may take for something else. Formulas, numbers, amounts and
 // most dates begin with a character that is not a letter; the rest are truth values and dates such as MAR1.
-var convertibleText = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?i)^(?:[^\pL{\[]|(?:true|false)\s*$|` +
-		`(?:(?:mon|tue|wed|thu|fri|sat|sun)\pL*[ ,]+)?` +
-		`(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL{0,6}[-/., ]*\d)`)
-})
+var convertibleText = lazy.Regexp(`(?i)^(?:[^\pL{\[]|(?:true|false)\s*$|` +
+	`(?:(?:mon|tue|wed|thu|fri|sat|sun)\pL*[ ,]+)?` +
+	`(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL{0,6}[-/., ]*\d)`)
 
 // beginCSV starts with a byte order mark, without which Excel does not read UTF-8.
 func beginCSV(w io.Writer, columns []string) error {

@@ -9,10 +9,10 @@ import (
 	"html/template"
 	"io/fs"
 	"net/http"
-	"regexp"
 	"slices"
 	"sync"
 
+	"ottla/internal/base/lazy"
 	"ottla/protocol"
 )
 
@@ -97,7 +97,7 @@ func (r *request) render(p page) error {
 }
 
 // postedForm matches only a template's own markup, because all other text is escaped.
-var postedForm = regexp.MustCompile(`<form [^>]*method="post"[^>]*>`)
+var postedForm = lazy.Regexp(`<form [^>]*method="post"[^>]*>`)
 
 // stampForms adds pageField and seenField to every form that is posted, so that no template can forget them.
 func (r *request) stampForms(markup []byte) []byte {
@@ -118,7 +118,7 @@ func (r *request) stampForms(markup []byte) []byte {
 	for _, note := range r.seen {
 		fields = fmt.Appendf(fields, hidden, seenField, note)
 	}
-	return postedForm.ReplaceAllFunc(markup, func(tag []byte) []byte { return slices.Concat(tag, fields) })
+	return postedForm().ReplaceAllFunc(markup, func(tag []byte) []byte { return slices.Concat(tag, fields) })
 }
 
 var templates sync.Map // templateKey → *template.Template

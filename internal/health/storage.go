@@ -3,9 +3,9 @@ package health
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"time"
 
+	"ottla/internal/base/lazy"
 	"ottla/internal/base/phrase"
 	"ottla/internal/meta/finding"
 	"ottla/internal/storage/status"
@@ -250,10 +250,10 @@ func DescribeAside(k status.Kept) string {
 }
 
 // objectKey matches the request in a store's error, such as "put KEY in " before the URL, or a key alone.
-var objectKey = regexp.MustCompile(`\b(put|get|list|delete) \S+ in | objects/[^\s:]+`)
+var objectKey = lazy.Regexp(`\b(put|get|list|delete) \S+ in | objects/[^\s:]+`)
 
 // WithoutObjectKeys removes what differs between the errors of one store, so that one cause is one line.
-func WithoutObjectKeys(text string) string { return objectKey.ReplaceAllString(text, "") }
+func WithoutObjectKeys(text string) string { return objectKey().ReplaceAllString(text, "") }
 
 // A journal is stale after this many intervals, and at least after minJournalAge.
 const staleJournalIntervals, minJournalAge = 3, 30 * time.Second

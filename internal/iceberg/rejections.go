@@ -6,13 +6,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
 
+	"ottla/internal/base/lazy"
 	"ottla/internal/iceberg/columns"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/registry/typed"
@@ -191,10 +191,8 @@ func startOf(value typed.Value) []byte {
 }
 
 // variablePart matches a quoted text with the word before it that makes it a name, a UUID, or a number.
-var variablePart = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?:field |property )?"(?:[^"\\]|\\.)*"?|` +
-		`\b[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}\b|-?\b\d[\w.+-]*`)
-})
+var variablePart = lazy.Regexp(`(?:field |property )?"(?:[^"\\]|\\.)*"?|` +
+	`\b[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}\b|-?\b\d[\w.+-]*`)
 
 // reasonPattern leaves out the values and positions in a reason. It keeps the names of fields.
 func reasonPattern(reason string) string {

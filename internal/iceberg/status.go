@@ -3,11 +3,10 @@ package iceberg
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
-	"sync"
 	"time"
 
+	"ottla/internal/base/lazy"
 	"ottla/internal/iceberg/columns"
 	"ottla/internal/iceberg/external"
 	"ottla/internal/iceberg/upsert"
@@ -105,7 +104,7 @@ func hideRecordText(d *status.Table, schema typed.Type, keyForms int) {
 }
 
 // word matches the characters of a column's name.
-var word = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[\pL\p{Nd}_]+`) })
+var word = lazy.Regexp(`[\pL\p{Nd}_]+`)
 
 func hasFieldColumn(t typed.Type, name string) bool {
 	return slices.ContainsFunc(t.Fields, func(f typed.Field) bool {

@@ -8,11 +8,11 @@ import (
 	"encoding/json"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"ottla/internal/base/lazy"
 	"ottla/log/batch"
 )
 
@@ -21,7 +21,7 @@ const (
 	batchMediaType = eventMediaType + "-batch"
 )
 
-var quotedPair = regexp.MustCompile(`\\(.)`)
+var quotedPair = lazy.Regexp(`\\(.)`)
 
 // eventAttributes returns the ce-* headers of binary mode as ce_* headers, and the attribute partitionkey.
 func (r *request) eventAttributes() (headers []batch.RecordHeader, key []byte) {
@@ -32,7 +32,7 @@ func (r *request) eventAttributes() (headers []batch.RecordHeader, key []byte) {
 		}
 		value := strings.Join(r.Header[name], ",")
 		if len(value) > 1 && value[0] == '"' && value[len(value)-1] == '"' {
-			value = quotedPair.ReplaceAllString(value[1:len(value)-1], "$1")
+			value = quotedPair().ReplaceAllString(value[1:len(value)-1], "$1")
 		}
 		// Several SDKs do not encode, and send "50% off" or "100%ab".
 		if decoded, err := url.PathUnescape(value); err == nil && utf8.ValidString(decoded) {

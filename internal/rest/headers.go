@@ -4,21 +4,21 @@ package rest
 // request of the user, so a sender can set no header that it could not set as a Kafka producer.
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"ottla/internal/base/lazy"
 	"ottla/log/batch"
 )
 
 var (
-	headerName = regexp.MustCompile(`^[a-z0-9_.-]+$`)
+	headerName = lazy.Regexp(`^[a-z0-9_.-]+$`)
 	// Every reader of a topic would see a credential. Vendors invent their own names, so any likely word counts.
-	credentialName = regexp.MustCompile(`auth|cookie|token|secret|passw|passphrase|pwd|credential|key|jwt|bearer|` +
+	credentialName = lazy.Regexp(`auth|cookie|token|secret|passw|passphrase|pwd|credential|key|jwt|bearer|` +
 		`session|assertion|oidc|csrf|xsrf|(access|pass|security|verification)[_.-]?code|websocket-protocol|` +
 		`(^|[_.-])(pass|[ht]?otp|pin|mfa|2fa)($|[_.-])`)
 	// harmlessEnd is the part of a name that has such a word, and that senders use for something else.
-	harmlessEnd = regexp.MustCompile(`(idempotency|event|partition|routing|message)-?key$|key-id$|auth-algo$`)
+	harmlessEnd = lazy.Regexp(`(idempotency|event|partition|routing|message)-?key$|key-id$|auth-algo$`)
 )
 
 // keptHeaders returns the W3C trace context, and the headers that the URL lists with commas.
@@ -26,9 +26,9 @@ func (r *request) keptHeaders(list string) (headers []batch.RecordHeader, _ erro
 	names := []string{"traceparent", "tracestate"}
 	for name := range strings.FieldsSeq(strings.ReplaceAll(strings.ToLower(list), ",", " ")) {
 		switch {
-		case !headerName.MatchString(name):
+		case !headerName().MatchString(name):
 			return nil, errorf(badRequest, "The parameter headers takes names with commas between them, not %.50q.", name)
-		case credentialName.MatchString(harmlessEnd.ReplaceAllString(name, "")):
+		case credentialName().MatchString(harmlessEnd().ReplaceAllString(name, "")):
 			return nil, errorf(badRequest, "The header %.50q may hold a credential, which every reader of the topic "+
 				"would see. Remove it from the parameter headers.", name)
 		case name == "content-encoding": // the stored value is decompressed

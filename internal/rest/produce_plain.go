@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"ottla/internal/base/lazy"
 	"ottla/internal/httpserver"
 	"ottla/internal/rest/kafka"
 	"ottla/log/batch"
@@ -130,7 +130,7 @@ func (r *request) readPlainBody(signed bool) (plainBody, error) {
 	return plainBody{values: values}, err
 }
 
-var binaryMediaType = regexp.MustCompile(`^(image|audio|video)/|[/+.-](octet-stream|protobuf|avro|msgpack|cbor|binary)$`)
+var binaryMediaType = lazy.Regexp(`^(image|audio|video)/|[/+.-](octet-stream|protobuf|avro|msgpack|cbor|binary)$`)
 
 // readValues returns the body as one value, unless it is JSON lines. Those need no media type if they are objects, and
 // no line breaks, which `curl -d @FILE` removes.
@@ -144,7 +144,7 @@ func (r *request) readValues(signed bool) (values []json.RawMessage, _ error) {
 	if len(body) == 0 && mediaType != octetStream {
 		return nil, errEmptyBody
 	}
-	if mediaType == octetStream || binaryMediaType.MatchString(mediaType) {
+	if mediaType == octetStream || binaryMediaType().MatchString(mediaType) {
 		return []json.RawMessage{append([]byte{}, body...)}, nil
 	}
 	text, err := decoder.Text(body)

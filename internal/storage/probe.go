@@ -5,12 +5,12 @@ package storage
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"ottla/internal/base/lazy"
 	"ottla/internal/storage/bucket"
 )
 
@@ -19,12 +19,12 @@ const probesPrefix = "probes/"
 // probeMaxAge is longer than any check.
 const probeMaxAge = time.Hour
 
-var probeName = regexp.MustCompile(`^[a-zA-Z0-9]{1,64}$`)
+var probeName = lazy.Regexp(`^[a-zA-Z0-9]{1,64}$`)
 
 func (s *Service) ownProbes() string { return fmt.Sprintf("%s%d-", probesPrefix, s.o.Broker) }
 
 func (s *Service) writeProbe(ctx context.Context, name string) error {
-	if !probeName.MatchString(name) {
+	if !probeName().MatchString(name) {
 		return fmt.Errorf("the name of a probe must match %s", probeName)
 	}
 	if err := s.checkAllowed(); err != nil {
@@ -88,7 +88,7 @@ func (s *Service) deleteProbes(ctx context.Context, name string) error {
 	var keys []string
 	for _, o := range all {
 		// A probe's content is its key.
-		isProbe := probeName.MatchString(strings.TrimPrefix(o.Key, s.ownProbes())) && o.Size == int64(len(o.Key))
+		isProbe := probeName().MatchString(strings.TrimPrefix(o.Key, s.ownProbes())) && o.Size == int64(len(o.Key))
 		if o.Key == s.ownProbes()+name || (isProbe && newest.Sub(o.Modified) > probeMaxAge) {
 			keys = append(keys, o.Key)
 		}

@@ -3,9 +3,10 @@ package acl
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"ottla/internal/base/lazy"
 )
 
 // HostRange returns the addresses that an entry's host stands for: one address, or a CIDR range
@@ -25,14 +26,14 @@ func HostRange(host string) netip.Prefix {
 }
 
 // ipv4CIDR allows leading zeros, as Kafka does and netip does not.
-var ipv4CIDR = regexp.MustCompile(`^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})/(\d{1,2})$`)
+var ipv4CIDR = lazy.Regexp(`^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})/(\d{1,2})$`)
 
 // parseCIDR parses a range. The bits after the prefix may be set. The errors have Kafka's words.
 func parseCIDR(s string) (netip.Prefix, error) {
 	if strings.Contains(s, ":") {
 		return parseIPv6CIDR(s)
 	}
-	fields := ipv4CIDR.FindStringSubmatch(s)
+	fields := ipv4CIDR().FindStringSubmatch(s)
 	if fields == nil {
 		return netip.Prefix{}, parseError("Could not parse [" + s + "]")
 	}

@@ -91,7 +91,7 @@ func CheckDynamic(changed map[string]string, v Values) error {
 // checkDynamicValue refuses a reference to a config provider, and a TLS or SASL setting that a secured
 // node would store but not enforce. Repeating the static value passes. The node checks store settings.
 func checkDynamicValue(name, value string, static map[string]string) error {
-	if parts := reference.FindStringSubmatch(value); parts != nil && builtInProviders[parts[1]] != "" {
+	if parts := reference().FindStringSubmatch(value); parts != nil && builtInProviders[parts[1]] != "" {
 		return fmt.Errorf("%s: config providers are resolved only in the node's static properties", name)
 	}
 	if (name == SuperUsers || name == AllowIfNoACL) && static[AuthorizerClass] != "" {

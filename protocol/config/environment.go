@@ -8,21 +8,22 @@ import (
 	"log/slog"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"ottla/internal/base/lazy"
 )
 
 // secretsDir is where Kafka's container images look for key stores and their password files.
 const secretsDir = "/etc/kafka/secrets"
 
 // imageVariables configure Kafka's images, scripts and JVM, or ottla's commands. They are no properties.
-var imageVariables = regexp.MustCompile(`^(KAFKA_(VERSION|HOME|DEBUG|(.*_)?OPTS|(TOOLS_)?LOG4J_.*|JMX_.*|` +
+var imageVariables = lazy.Regexp(`^(KAFKA_(VERSION|HOME|DEBUG|(.*_)?OPTS|(TOOLS_)?LOG4J_.*|JMX_.*|` +
 	`(KRAFT_)?CLUSTER_ID|SSL_(KEY|KEYSTORE|TRUSTSTORE)_(FILENAME|CREDENTIALS))|` +
 	`OTTLA_(SECRET|BROKERS|HTTP|CLIENT_.*|RECORD_.*|BINARY|FAILPOINT|SABOTAGE))$`)
 
 // serviceVariables are what Kubernetes injects for a service whose name begins with kafka or ottla.
-var serviceVariables = regexp.MustCompile(`_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?)$`)
+var serviceVariables = lazy.Regexp(`_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?)$`)
 
 // ApplyEnvironment returns the properties of a file with those from NAME=VALUE pairs laid over them.
 //
@@ -166,13 +167,13 @@ func (e *environment) overlay(file map[string]string) map[string]string {
 }
 
 // securityNames matches the settings that decide about encryption, logins or access.
-var securityNames = regexp.MustCompile(
+var securityNames = lazy.Regexp(
 	`(^|\.)(ssl|sasl|scram|jaas|security|secret|principal|authorizer|acls?|super|token|login|console|pprof|` +
 		`listeners?|providers|policy\.class)(\.|$)`)
 
 func (e *environment) logOverride(a assignment, overridden, source string) {
 	log, message := e.logger.Info, "a variable overrides a setting"
-	if securityNames.MatchString(overridden) {
+	if securityNames().MatchString(overridden) {
 		log, message = e.logger.Warn, "a variable overrides a security setting"
 	}
 	log(message, "variable", a.variable, "setting", overridden, "from", source)
@@ -190,8 +191,8 @@ func propertyOf(variable, prefix string) string {
 	case Lookup(Broker, property) != nil:
 	case prefix == "OTTLA_" && Lookup(Broker, "ottla."+property) != nil:
 		return "ottla." + property
-	case imageVariables.MatchString(variable) || serviceVariables.MatchString(variable) ||
-		bitnamiVariables.MatchString(variable):
+	case imageVariables().MatchString(variable) || serviceVariables().MatchString(variable) ||
+		bitnamiVariables().MatchString(variable):
 		return ""
 	}
 	return property

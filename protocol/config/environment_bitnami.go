@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"ottla/internal/base/lazy"
 )
 
 // Bitnami's image derives login modules, SCRAM users and key stores from variables of its own. As in
@@ -22,7 +23,7 @@ const (
 )
 
 // bitnamiVariables are the image's own variables that ottla reads. They are no properties.
-var bitnamiVariables = regexp.MustCompile(`^KAFKA_((CLIENT_(USERS|PASSWORDS)|(INTER_BROKER|CONTROLLER)_(USER|PASSWORD)|` +
+var bitnamiVariables = lazy.Regexp(`^KAFKA_((CLIENT_(USERS|PASSWORDS)|(INTER_BROKER|CONTROLLER)_(USER|PASSWORD)|` +
 	`CERTIFICATE_PASSWORD|TLS_(TYPE|TRUSTSTORE_FILE|(.*_)?CLIENT_AUTH)|MOUNTED_CONF_DIR)(_FILE)?|` +
 	`(OPTS|(KRAFT_)?CLUSTER_ID|CFG_SASL_ENABLED_MECHANISMS)_FILE)$`)
 
@@ -30,7 +31,7 @@ var bitnamiVariables = regexp.MustCompile(`^KAFKA_((CLIENT_(USERS|PASSWORDS)|(IN
 func (e *environment) readFileVariables() {
 	for _, name := range sortedKeys(e.variables) {
 		target, ok := strings.CutSuffix(name, "_FILE")
-		if !ok || !bitnamiVariables.MatchString(name) || target == "KAFKA_TLS_TRUSTSTORE" || e.variables[name] == "" {
+		if !ok || !bitnamiVariables().MatchString(name) || target == "KAFKA_TLS_TRUSTSTORE" || e.variables[name] == "" {
 			continue
 		}
 		content, err := e.readFile(e.variables[name])
@@ -143,7 +144,7 @@ func (b bitnami) find(name string) string {
 	return ""
 }
 
-var listenerAuthVariable = regexp.MustCompile(`^KAFKA_TLS_(.+)_CLIENT_AUTH$`)
+var listenerAuthVariable = lazy.Regexp(`^KAFKA_TLS_(.+)_CLIENT_AUTH$`)
 
 func (b bitnami) applyTLS() {
 	const typeVariable, passwordVariable = "KAFKA_TLS_TYPE", "KAFKA_CERTIFICATE_PASSWORD"
@@ -151,7 +152,8 @@ func (b bitnami) applyTLS() {
 	all := []string{typeVariable, passwordVariable, trustVariable, authVariable}
 	listeners := b.listenersWith("SSL", "SASL_SSL")
 	for _, name := range sortedKeys(b.variables) {
-		if match := listenerAuthVariable.FindStringSubmatch(name); match != nil && !slices.Contains(listeners, match[1]) {
+		match := listenerAuthVariable().FindStringSubmatch(name)
+		if match != nil && !slices.Contains(listeners, match[1]) {
 			b.warnUnused("no listener with TLS is called "+match[1], name)
 		}
 	}

@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"ottla/internal/base/lazy"
 )
 
 // account is a SASL user. One without a password does not exist.
@@ -43,13 +44,13 @@ func (b bitnami) clients() (clients []account) {
 	return clients
 }
 
-var jaasOption = regexp.MustCompile(`-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)`)
+var jaasOption = lazy.Regexp(`-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)`)
 
 // hasJAASOption reports whether the JVM's options name a JAAS file that exists. The image starts with one
 // that does not, since it never reads it.
 func (b bitnami) hasJAASOption() bool {
 	options := b.variables["JAVA_TOOL_OPTIONS"] + " " + b.variables["JDK_JAVA_OPTIONS"] + " " + b.variables["KAFKA_OPTS"]
-	return slices.ContainsFunc(jaasOption.FindAllStringSubmatch(options, -1),
+	return slices.ContainsFunc(jaasOption().FindAllStringSubmatch(options, -1),
 		func(match []string) bool { return b.exists(match[1]) })
 }
 

@@ -3,8 +3,9 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"ottla/internal/base/lazy"
 )
 
 // Kafka's images write NAME=VALUE into a properties file without quoting the value, so Kafka reads
@@ -106,7 +107,7 @@ func undoSedEscapes(property, value string) string {
 	return strings.ReplaceAll(value, `\\\\`, `\\`)
 }
 
-var lineBreak = regexp.MustCompile(`\r\n|\r|\n`)
+var lineBreak = lazy.Regexp(`\r\n|\r|\n`)
 
 // cutValue joins the continued lines of a value, and returns the lines after it. An unescaped line
 // break ends the value, except where Kafka would refuse the part before it: in JAAS and PEM text, and
@@ -114,7 +115,7 @@ var lineBreak = regexp.MustCompile(`\r\n|\r|\n`)
 func cutValue(property, value string) (text, rest string) {
 	isBlock := isPEM(property) || strings.HasSuffix(property, "sasl.jaas.config")
 	grants := grantsAccess(property)
-	lines := lineBreak.Split(strings.TrimLeft(value, blanks+"\r\n"), -1)
+	lines := lineBreak().Split(strings.TrimLeft(value, blanks+"\r\n"), -1)
 	for i, line := range lines {
 		line = trimBlank(line)
 		if continued(line) {

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"ottla/internal/base/lazy"
 )
 
 // GroupOverride is the source of a value that is set for one group.
@@ -274,12 +275,12 @@ func noEmptyElement(value string) error {
 }
 
 // isoDuration matches PnDTnHnMn.nS, and also "P" and forms that end in "T", which are no durations.
-var isoDuration = regexp.MustCompile(`^(?i)\+?P(\d{1,9}D)?(T(\d{1,9}H)?(\d{1,9}M)?(\d{1,18}([.,]\d{0,9})?S)?)?$`)
+var isoDuration = lazy.Regexp(`^(?i)\+?P(\d{1,9}D)?(T(\d{1,9}H)?(\d{1,9}M)?(\d{1,18}([.,]\d{0,9})?S)?)?$`)
 
 func shareOffsetReset(value string) error {
 	duration, byDuration := strings.CutPrefix(value, "by_duration:")
 	if value == "earliest" || value == "latest" ||
-		byDuration && isoDuration.MatchString(duration) && strings.TrimRight(duration, "PTpt") == duration {
+		byDuration && isoDuration().MatchString(duration) && strings.TrimRight(duration, "PTpt") == duration {
 		return nil
 	}
 	return errors.New("Invalid value `" + value + "` for configuration share.auto.offset.reset. " +

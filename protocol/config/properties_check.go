@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"ottla/internal/base/lazy"
 )
 
 // Normalize copies a node's static properties into the one spelling that the rest of the node reads:
@@ -108,9 +109,9 @@ func Refuse(name, value, format string, args ...any) error {
 
 // secrets finds what may be a secret in the value of a setting that should hold none: credentials in
 // a URL, and the next line of the file, which a stray backslash has appended.
-var secrets = regexp.MustCompile(`(://)[^,]*(@)|(?is)((?:password|secret|passphrase|jaas\.config|\.key)[\s:=]).+`)
+var secrets = lazy.Regexp(`(://)[^,]*(@)|(?is)((?:password|secret|passphrase|jaas\.config|\.key)[\s:=]).+`)
 
 // Mask hides the parts of a value that look like a secret.
 func Mask(value string) string {
-	return secrets.ReplaceAllString(value, "${1}${3}"+Hidden+"${2}")
+	return secrets().ReplaceAllString(value, "${1}${3}"+Hidden+"${2}")
 }

@@ -10,10 +10,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ottla/internal/base/lazy"
 )
 
 // reference is ${PROVIDER:[PATH:]KEY} (KIP-297). The path ends at the first colon.
-var reference = regexp.MustCompile(`\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`)
+var reference = lazy.Regexp(`\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`)
 
 const (
 	providersName   = "config.providers"
@@ -58,8 +60,8 @@ func ResolveReferences(properties map[string]string, from Sources) Resolved {
 	}
 	for key, written := range properties {
 		name := trim(key)
-		r.Properties[key] = reference.ReplaceAllStringFunc(written, func(text string) string {
-			parts := reference.FindStringSubmatch(text)
+		r.Properties[key] = reference().ReplaceAllStringFunc(written, func(text string) string {
+			parts := reference().FindStringSubmatch(text)
 			p, isProvider := providerOf(parts[1], declared)
 			if !isProvider {
 				return text

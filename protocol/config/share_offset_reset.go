@@ -11,7 +11,7 @@ import (
 // the value is not of the form by_duration. Durations beyond 200 years count as that long.
 func ShareResetDuration(value string) (time.Duration, bool) {
 	text, byDuration := strings.CutPrefix(value, "by_duration:")
-	parts := isoDuration.FindStringSubmatch(text)
+	parts := isoDuration().FindStringSubmatch(text)
 	if !byDuration || parts == nil {
 		return 0, false
 	}

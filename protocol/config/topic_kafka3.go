@@ -5,10 +5,11 @@ package config
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"ottla/internal/base/lazy"
 )
 
 var kafka3TopicRows = []topicRow{
@@ -21,10 +22,10 @@ var kafka3TopicRows = []topicRow{
 			"limit. Milliseconds."}, ""},
 }
 
-var kafkaVersionPattern = regexp.MustCompile(`^\d+(\.\d+)+(-IV\d+)?$`)
+var kafkaVersionPattern = lazy.Regexp(`^\d+(\.\d+)+(-IV\d+)?$`)
 
 func kafkaVersion(value string) error {
-	if !kafkaVersionPattern.MatchString(value) {
+	if !kafkaVersionPattern().MatchString(value) {
 		return errors.New("it must be a version of Kafka, such as 2.8 or 3.0-IV1")
 	}
 	return nil

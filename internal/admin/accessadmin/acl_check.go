@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,6 +13,7 @@ import (
 
 	"ottla/controller/record"
 	"ottla/internal/admin"
+	"ottla/internal/base/lazy"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 )
@@ -45,9 +44,7 @@ func allowsDescribe(a ACL) bool {
 	}, a.Operation)
 }
 
-var topicCharacters = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^([a-zA-Z0-9._-]{1,249}|\*)$`)
-})
+var topicCharacters = lazy.Regexp(`^([a-zA-Z0-9._-]{1,249}|\*)$`)
 
 // CheckPrincipal returns an error if no client of any Kafka cluster has the principal.
 func CheckPrincipal(principal string) error {
@@ -87,8 +84,8 @@ func CheckACL(a ACL) error {
 
 var (
 	// A certificate's principal is its subject in the form of RFC 2253.
-	looseSubject = regexp.MustCompile(`(^|,)(cn|ou|o|dc|c|l|st|uid)=|[^\\], +\w+ *=|^\w+ +=|^/\w+=`)
-	userPrefix   = regexp.MustCompile(`(?i)^user[=/]`)
+	looseSubject = lazy.Regexp(`(^|,)(cn|ou|o|dc|c|l|st|uid)=|[^\\], +\w+ *=|^\w+ +=|^/\w+=`)
+	userPrefix   = lazy.Regexp(`(?i)^user[=/]`)
 )
 
 // userNameWarning says why a user's name is probably not what its author means, or is empty.
@@ -101,9 +98,9 @@ func userNameWarning(name string) string {
 		why = "it is not a list, so name one user at a time"
 	case strings.EqualFold(name, protocol.Anonymous.Name) && name != protocol.Anonymous.Name:
 		why = "clients that have not logged in are ANONYMOUS, in capitals"
-	case userPrefix.MatchString(name):
+	case userPrefix().MatchString(name):
 		why = "give the name alone"
-	case looseSubject.MatchString(name):
+	case looseSubject().MatchString(name):
 		why = "a certificate's subject is written as CN=a,O=b, with keys in capitals and no blanks around them"
 	default:
 		return ""

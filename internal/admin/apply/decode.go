@@ -7,12 +7,13 @@ import (
 	"fmt"
 	"math"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"ottla/internal/base/lazy"
 )
 
 // Anchors can make a small file stand for a huge or an endless one.
@@ -128,11 +129,11 @@ func decodeScalar(text, key string, into reflect.Value) error {
 	return nil
 }
 
-var leadingZero = regexp.MustCompile(`^[-+]?0\d+$`)
+var leadingZero = lazy.Regexp(`^[-+]?0\d+$`)
 
 // plainNumber spells out an exponent, with which Helm writes large numbers. It returns other text unchanged.
 func plainNumber(key, text string) (string, error) {
-	if leadingZero.MatchString(text) {
+	if leadingZero().MatchString(text) {
 		return "", fmt.Errorf("%s: %s can be octal or decimal; write it without the leading zero", key, text)
 	}
 	if number, err := strconv.ParseFloat(text, 64); err == nil && strings.ContainsAny(text, "eE") {

@@ -42,7 +42,7 @@ func (p *parser) checkQuotas(all []*quota) {
 		for _, key := range sortedKeys(q.Limits) {
 			s := q.Limits[key]
 			number, err := strconv.ParseFloat(s.value, 64)
-			valid := err == nil && number > 0 && !math.IsInf(number, 0) && !leadingZero.MatchString(s.value)
+			valid := err == nil && number > 0 && !math.IsInf(number, 0) && !leadingZero().MatchString(s.value)
 			if !slices.Contains(quotas.Keys[:], key) {
 				p.failf(s.line, "unknown quota %q: use one of %s", key, strings.Join(quotas.Keys[:], ", "))
 			} else if !valid {

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/base/lazy"
 )
 
 const (
@@ -66,7 +67,7 @@ var keyRules = []ownerRule{
 }
 
 // mirrorSource finds the alias of a cluster that MirrorMaker 2 copies. The copies are named ALIAS.TOPIC.
-var mirrorSource = regexp.MustCompile(`^(?:mm2-offsets\.(.+)|(.+)\.checkpoints)\.internal$`)
+var mirrorSource = lazy.Regexp(`^(?:mm2-offsets\.(.+)|(.+)\.checkpoints)\.internal$`)
 
 func firstOwner(rules []ownerRule, text string) owner {
 	if i := slices.IndexFunc(rules, func(r ownerRule) bool { return r.pattern.MatchString(text) }); i >= 0 {
@@ -79,7 +80,7 @@ func firstOwner(rules []ownerRule, text string) owner {
 func (c *cluster) findOwners(ctx context.Context, topics map[string]topicConfigs) map[string]owner {
 	var mirrorPrefixes []string
 	for name := range c.topics {
-		if m := mirrorSource.FindStringSubmatch(name); m != nil {
+		if m := mirrorSource().FindStringSubmatch(name); m != nil {
 			mirrorPrefixes = append(mirrorPrefixes, m[1]+m[2]+".")
 		}
 	}

@@ -18,12 +18,12 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"ottla/internal/base/lazy"
 	"ottla/protocol/listener/certs"
 	"ottla/protocol/sasl"
 )
@@ -71,12 +71,12 @@ func (n Node) address(offset int) string {
 }
 
 var (
-	hostName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9._-]*[a-zA-Z0-9])?$`)
-	userName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._@-]{0,63}$`)
+	hostName = lazy.Regexp(`^[a-zA-Z0-9]([a-zA-Z0-9._-]*[a-zA-Z0-9])?$`)
+	userName = lazy.Regexp(`^[a-zA-Z0-9][a-zA-Z0-9._@-]{0,63}$`)
 )
 
 func checkName(name string) error {
-	if !userName.MatchString(name) || name == "ANONYMOUS" {
+	if !userName().MatchString(name) || name == "ANONYMOUS" {
 		return fmt.Errorf("invalid name %q: use up to 64 letters, digits and . _ @ -, and not ANONYMOUS", name)
 	}
 	return nil
@@ -92,7 +92,7 @@ func parseNode(address string, others []Node) (Node, error) {
 			return n, fmt.Errorf("invalid node %q: the port must be from 1 to 65534", address)
 		}
 	}
-	if ip, err := netip.ParseAddr(n.Host); err != nil && !hostName.MatchString(n.Host) || ip.IsUnspecified() {
+	if ip, err := netip.ParseAddr(n.Host); err != nil && !hostName().MatchString(n.Host) || ip.IsUnspecified() {
 		return n, fmt.Errorf("invalid node %q: give the host name or IP address by which clients reach it", address)
 	}
 	for _, other := range others {

@@ -13,10 +13,10 @@ import (
 	"net/url"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"ottla/internal/base/lazy"
 	"ottla/protocol/listener/certs"
 )
 
@@ -49,24 +49,24 @@ func Options(getenv func(string) string) (options, foreign string) {
 // Properties are Java's system properties, by name.
 type Properties map[string]string
 
-var definition = regexp.MustCompile(`(?:^|\s)["']?-D([^\s=]+)(?:=("[^"]*"|'[^']*'|\S*))?`)
+var definition = lazy.Regexp(`(?:^|\s)["']?-D([^\s=]+)(?:=("[^"]*"|'[^']*'|\S*))?`)
 
 // Parse returns the -Dname=value options of a command line.
 func Parse(options string) Properties {
 	p := Properties{}
-	for _, match := range definition.FindAllStringSubmatch(options, -1) {
+	for _, match := range definition().FindAllStringSubmatch(options, -1) {
 		p[match[1]] = strings.Trim(match[2], `"'`)
 	}
 	return p
 }
 
-var reference = regexp.MustCompile(`\$\{\{.*?\}\}|\$\{[^}]*\}`)
+var reference = lazy.Regexp(`\$\{\{.*?\}\}|\$\{[^}]*\}`)
 
 // Expand replaces each ${name} with that property, and reports whether all of them are set. As in
 // Java, ${{text}} stays as it is.
 func (p Properties) Expand(text string) (expanded string, complete bool) {
 	complete = true
-	expanded = reference.ReplaceAllStringFunc(text, func(written string) string {
+	expanded = reference().ReplaceAllStringFunc(text, func(written string) string {
 		if strings.HasPrefix(written, "${{") {
 			return written
 		}

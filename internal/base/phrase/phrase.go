@@ -3,11 +3,11 @@ package phrase
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"ottla/internal/base/lazy"
 	"ottla/protocol"
 )
 
@@ -119,7 +119,7 @@ func JoinWithAnd(list string) string {
 	return list
 }
 
-var plainShellWord = regexp.MustCompile(`^[\w@%+:,./-][\w@%+=:,./-]*$`) // zsh expands a leading =
+var plainShellWord = lazy.Regexp(`^[\w@%+:,./-][\w@%+=:,./-]*$`) // zsh expands a leading =
 
 // ShellName returns the end of a suggested command: its argument, and flags that are already quoted. Nothing may be
 // appended, because a name that looks like a flag comes last, after "--".
@@ -133,7 +133,7 @@ func ShellName(name string, flags ...string) string {
 // ShellQuote quotes a word of a command that a message suggests, if a shell would change it. The result is printable.
 func ShellQuote(word string) string {
 	switch {
-	case plainShellWord.MatchString(word):
+	case plainShellWord().MatchString(word):
 		return word
 	case strings.Contains(word, "\x00"): // a shell would cut the word there, and so name something else
 		return "NAME"

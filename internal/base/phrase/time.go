@@ -3,10 +3,11 @@ package phrase
 import (
 	"errors"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"ottla/internal/base/lazy"
 )
 
 // TimeForms says what ParseTime accepts, for help texts and errors.
@@ -68,17 +69,17 @@ func ParseTimeInUTC(text string, now time.Time) (time.Time, error) {
 }
 
 var (
-	leadingDays = regexp.MustCompile(`^([+-]?)(\d+(?:\.\d+)?)d(\d.*)?$`)
-	spacedUnit  = regexp.MustCompile(`(\d) ?(?:(m)in|(ms|[smhd]))\b`)
-	spacedPart  = regexp.MustCompile(`([a-z]) (\d)`)
+	leadingDays = lazy.Regexp(`^([+-]?)(\d+(?:\.\d+)?)d(\d.*)?$`)
+	spacedUnit  = lazy.Regexp(`(\d) ?(?:(m)in|(ms|[smhd]))\b`)
+	spacedPart  = lazy.Regexp(`([a-z]) (\d)`)
 )
 
 // ParseDuration is time.ParseDuration with the unit d, which is 24 hours and comes first: 7d, 1d12h. It also
 // takes what the console prints: "1.5 d", "5 min".
 func ParseDuration(text string) (time.Duration, error) {
-	text = spacedPart.ReplaceAllString(spacedUnit.ReplaceAllString(text, "$1$2$3"), "$1$2")
+	text = spacedPart().ReplaceAllString(spacedUnit().ReplaceAllString(text, "$1$2$3"), "$1$2")
 	invalid := errors.New("use a number with a unit (ms, s, m, h or d), such as 30s, 7d or 1d12h, of at most 292 years")
-	m := leadingDays.FindStringSubmatch(text)
+	m := leadingDays().FindStringSubmatch(text)
 	if m == nil {
 		m = []string{text, "", "0", text}
 	} else if m[3] == "" {

@@ -4,9 +4,9 @@ package remedy
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
+	"ottla/internal/base/lazy"
 	"ottla/internal/base/phrase"
 )
 
@@ -54,11 +54,11 @@ func (a Action) On(subject any, args ...any) Remedy {
 }
 
 // operands matches a command of an Action from its first word with a placeholder.
-var operands = regexp.MustCompile("\\S*\\{[^`\"]*")
+var operands = lazy.Regexp("\\S*\\{[^`\"]*")
 
 // String renders the remedy for a terminal.
 func (r Remedy) String() string {
-	return operands.ReplaceAllStringFunc(string(r.Action), func(template string) string {
+	return operands().ReplaceAllStringFunc(string(r.Action), func(template string) string {
 		words := strings.SplitN(template, " ", 2)
 		if len(words) == 2 {
 			words[1] = r.Expand(words[1], phrase.ShellQuote)

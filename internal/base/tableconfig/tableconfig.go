@@ -5,9 +5,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"ottla/internal/base/lazy"
 )
 
 // The topic configs.
@@ -77,7 +78,7 @@ func CheckPartitioning(value string) error {
 }
 
 // A column's name becomes one in Avro, which allows no other characters.
-var transformPattern = regexp.MustCompile(`^(hour|day|month|identity)\(([A-Za-z_]\w*)\)$`)
+var transformPattern = lazy.Regexp(`^(hour|day|month|identity)\(([A-Za-z_]\w*)\)$`)
 
 func parsePartitioning(value string) (_ Partitioning, ok bool) {
 	value = strings.TrimSpace(value)
@@ -90,7 +91,7 @@ func parsePartitioning(value string) (_ Partitioning, ok bool) {
 	if !strings.Contains(value, "(") {
 		value = "identity(" + value + ")"
 	}
-	parts := transformPattern.FindStringSubmatch(value)
+	parts := transformPattern().FindStringSubmatch(value)
 	if parts == nil {
 		return Partitioning{}, false
 	}

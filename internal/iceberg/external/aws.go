@@ -5,23 +5,23 @@ package external
 import (
 	"errors"
 	"fmt"
-	"regexp"
 
+	"ottla/internal/base/lazy"
 	"ottla/internal/storage/bucket"
 )
 
 var (
 	// amazonURL captures the service and the region, also of FIPS and VPC endpoints.
-	amazonURL = regexp.MustCompile(
+	amazonURL = lazy.Regexp(
 		`^https://(?:[^/]+\.)?(glue|s3tables)(?:-fips)?\.([a-z0-9-]+)\.(?:vpce\.)?(?:amazonaws\.com(?:\.cn)?|api\.aws)[:/]`)
 	// s3TablesLocation matches the bucket that S3 Tables makes for a table. Amazon reserves the suffix.
-	s3TablesLocation = regexp.MustCompile(`^s3://[^/]+--table-s3(/|$)`)
+	s3TablesLocation = lazy.Regexp(`^s3://[^/]+--table-s3(/|$)`)
 )
 
 // setUpSigning gives c a signer if its URL or its settings name an AWS service.
 func (c *Catalog) setUpSigning() (err error) {
 	var region string
-	if match := amazonURL.FindStringSubmatch(c.root); match != nil {
+	if match := amazonURL().FindStringSubmatch(c.root); match != nil {
 		if c.config.SigningName != "" && c.config.SigningName != match[1] {
 			return errors.New("ottla.iceberg.catalog.signing.name is not the service in ottla.iceberg.catalog.url: remove it")
 		}
@@ -46,5 +46,5 @@ func (c *Catalog) setUpSigning() (err error) {
 
 // inS3Tables reports whether t lives in a bucket of S3 Tables, which has none of our files.
 func (c *Catalog) inS3Tables(t *tableCopy) bool {
-	return c.signer != nil && s3TablesLocation.MatchString(t.Location)
+	return c.signer != nil && s3TablesLocation().MatchString(t.Location)
 }

@@ -9,10 +9,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
+	"ottla/internal/base/lazy"
 	"ottla/internal/base/retry"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/storage/bucket"
@@ -24,7 +24,7 @@ const (
 )
 
 // numberedFile matches a metadata file that is named like ours.
-var numberedFile = regexp.MustCompile(`/v\d+(\.gz)?\.metadata\.json`)
+var numberedFile = lazy.Regexp(`/v\d+(\.gz)?\.metadata\.json`)
 
 func (c *Catalog) create(ctx context.Context, namespace, name string, m *table.Metadata) (t *tableCopy, err error) {
 	// A user may have the right to create tables in a namespace, and none to create the namespace.
@@ -111,7 +111,7 @@ func (c *Catalog) createAfterTrial(ctx context.Context, namespace, name string, 
 		elsewhere = m.Location + strings.TrimSuffix(table.CatalogDirectory, "/")
 		t, err = c.createAt(ctx, namespace, name, m, elsewhere)
 	}
-	if err != nil || t.metadataFile == "" || numberedFile.MatchString(t.metadataFile) || !t.isCopyOf(m.TableUUID) {
+	if err != nil || t.metadataFile == "" || numberedFile().MatchString(t.metadataFile) || !t.isCopyOf(m.TableUUID) {
 		return t, err
 	}
 	if err := c.drop(ctx, tablePath(namespace, name), t); isRefusal(err) {

@@ -8,9 +8,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
+
+	"ottla/internal/base/lazy"
 )
 
 // ErrUnprotected says that Publish has updated the copy, but that a DROP TABLE in the catalog can delete our files.
@@ -19,12 +20,12 @@ var ErrUnprotected = errors.New("cannot protect the copy")
 // protectTimeout leaves time for the commits if the management API hangs.
 const protectTimeout = 5 * time.Second
 
-var uuidPrefix = regexp.MustCompile(`^/[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+var uuidPrefix = lazy.Regexp(`^/[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
 // managementURL returns the warehouse's URL in Lakekeeper's management API, or "" for another catalog.
 func (c *Catalog) managementURL(s *session) string {
 	base, ok := strings.CutSuffix(c.root, "/catalog/v1")
-	if !ok || !isPlainURL(base) || !uuidPrefix.MatchString(s.prefix) { // the host may be called catalog
+	if !ok || !isPlainURL(base) || !uuidPrefix().MatchString(s.prefix) { // the host may be called catalog
 		return ""
 	}
 	return base + "/management/v1/warehouse" + s.prefix

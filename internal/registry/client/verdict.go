@@ -1,15 +1,13 @@
 package client
 
 import (
-	"regexp"
 	"strings"
-	"sync"
+
+	"ottla/internal/base/lazy"
 )
 
 // positionalPath matches a message that names its field, and ends with an Avro or Protobuf path that only numbers it.
-var positionalPath = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^(Field '.*) \(at path '(/[\w/]+|#/[\w/]+/\d+)'\)$`)
-})
+var positionalPath = lazy.Regexp(`^(Field '.*) \(at path '(/[\w/]+|#/[\w/]+/\d+)'\)$`)
 
 // Sentences rewrites the messages of a verdict, which look like {name:'value', ...}, for people.
 func Sentences(messages []string) (sentences []string) {

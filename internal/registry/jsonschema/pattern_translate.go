@@ -3,11 +3,11 @@ package jsonschema
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"unicode/utf16"
+
+	"ottla/internal/base/lazy"
 )
 
 // The names of the groups that stand for lookarounds. Java allows no underscore in a group's name.
@@ -24,8 +24,8 @@ const (
 )
 
 var (
-	escapes = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(escapeSyntax) })
-	tokens  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(tokenSyntax) })
+	escapes = lazy.Regexp(escapeSyntax)
+	tokens  = lazy.Regexp(tokenSyntax)
 )
 
 // translate rewrites what Java and JavaScript spell differently from RE2.

@@ -5,12 +5,11 @@ package search
 
 import (
 	"cmp"
-	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
+	"ottla/internal/base/lazy"
 	"ottla/internal/base/phrase"
 	"ottla/protocol/filter"
 )
@@ -60,9 +59,7 @@ func orderBy[T any](literal T, compare func(a, b T) int, parse func(string) (T, 
 	}
 }
 
-var uuidPattern = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
-})
+var uuidPattern = lazy.Regexp(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
 func isUUID(text string) bool { return len(text) == 36 && uuidPattern().MatchString(text) }
 

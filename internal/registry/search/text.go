@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
-	"regexp"
 	"slices"
-	"sync"
 	"unicode"
 	"unicode/utf8"
+
+	"ottla/internal/base/lazy"
 )
 
 // Text is a text to find in any case. In JSON, it is also found whatever the spacing and the escapes are, so that
@@ -112,9 +112,7 @@ func compact(text []byte) []byte {
 func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }
 
 // escapes matches whole runs, which keeps the halves of a surrogate pair together.
-var escapes = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?:\\(?:u[[:xdigit:]]{4}|["\\/bfnrt]))+`)
-})
+var escapes = lazy.Regexp(`(?:\\(?:u[[:xdigit:]]{4}|["\\/bfnrt]))+`)
 
 // unescape replaces JSON's escapes with the characters that they stand for.
 func unescape(text []byte) []byte {

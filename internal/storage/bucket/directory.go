@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"ottla/internal/base/lazy"
 	"ottla/log/vfs"
 )
 
@@ -33,7 +33,7 @@ const (
 )
 
 // tempName matches what rand.Text returns. tempDir may be older than the store, and hold a person's files.
-var tempName = regexp.MustCompile(`^[A-Z2-7]{26,}$`)
+var tempName = lazy.Regexp(`^[A-Z2-7]{26,}$`)
 
 var chunks = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
 
@@ -236,7 +236,7 @@ func (d *directory) sweep() {
 	entries, _ := d.fs.ReadDir(path.Join(d.root, tempDir))
 	for _, e := range entries {
 		info, err := e.Info()
-		if err == nil && now.Sub(info.ModTime()) >= tempMaxAge && tempName.MatchString(e.Name()) {
+		if err == nil && now.Sub(info.ModTime()) >= tempMaxAge && tempName().MatchString(e.Name()) {
 			_ = d.fs.Remove(path.Join(d.root, tempDir, e.Name()))
 		}
 	}

@@ -9,10 +9,11 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/minio/minio-go/v7/pkg/signer"
+
+	"ottla/internal/base/lazy"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 )
 
 // regionalHost captures the region and the domain.
-var regionalHost = regexp.MustCompile(
+var regionalHost = lazy.Regexp(
 	`(?:^|\.)s3(?:-fips|-outposts)?(?:\.dualstack)?[.-]([a-z]+(?:-[a-z]+)+-\d+)\.(?:vpce\.)?(.+)$`)
 
 // amazonDomain returns the domain of the AWS partition that a region belongs to.
@@ -44,7 +45,7 @@ func amazonHost(service, region string) string {
 
 // regionOf returns the region of an endpoint of Amazon S3, or "" if it has none or is another store's.
 func regionOf(endpoint *url.URL) string {
-	match := regionalHost.FindStringSubmatch(endpoint.Hostname())
+	match := regionalHost().FindStringSubmatch(endpoint.Hostname())
 	if match == nil || match[2] != amazonDomain(match[1]) {
 		return ""
 	}

@@ -5,8 +5,8 @@ package archive
 import (
 	"context"
 	"fmt"
-	"regexp"
 
+	"ottla/internal/base/lazy"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/frame"
 )
@@ -14,11 +14,11 @@ import (
 // markerPrefix has an object from a backup's first pass until erase removes the backup.
 const markerPrefix = "had-backup/"
 
-var markerKey = regexp.MustCompile("^" + markerPrefix + "-?[0-9a-f]{15,16}$")
+var markerKey = lazy.Regexp("^" + markerPrefix + "-?[0-9a-f]{15,16}$")
 
 func listMarkers(ctx context.Context, b bucket.Bucket) (keys []string, _ error) {
 	err := bucket.Each(ctx, b, markerPrefix, func(info bucket.Info) {
-		if markerKey.MatchString(info.Key) {
+		if markerKey().MatchString(info.Key) {
 			keys = append(keys, info.Key)
 		}
 	})
