@@ -25,7 +25,7 @@ func (s *Service) ownProbes() string { return fmt.Sprintf("%s%d-", probesPrefix,
 
 func (s *Service) writeProbe(ctx context.Context, name string) error {
 	if !probeName().MatchString(name) {
-		return fmt.Errorf("the name of a probe must match %s", probeName)
+		return fmt.Errorf("the name of a probe must match %s", probeName())
 	}
 	if err := s.checkAllowed(); err != nil {
 		return err
