@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	maxResponseBytes = 4 << 20
+	maxResponseBytes = 2 << 20 // for each of the scanLanes
 	// The isolation levels. A scan with readUncommitted shows aborted and undecided records, and marks them.
 	readUncommitted, readCommitted = 0, 1
 	// loadTimeout is how long a fetch is repeated while its records are being loaded. It leaves the last

@@ -162,7 +162,7 @@ func (m *OffsetMap) grow(s *shard) bool {
 	return true
 }
 
-// seeds are secret, so that nobody can choose two keys with one hash. Kafka's MD5 allows that.
+// seeds are secret, so a producer cannot compute two keys with one hash, as it can for Kafka's MD5.
 var seeds = [...]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
 
 func hash(key []byte) (high, low uint64) {

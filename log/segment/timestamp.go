@@ -219,10 +219,12 @@ func (s *Segment) confirmTime(ts int64, last protocol.Offset) (near Boundary, ok
 	var c Cursor
 	c.Start(h, near.Position, s.Size())
 	defer c.Close()
-	for isRead := near.Position > 0; !isRead || head.LastOffset() < last; isRead, head = true, c.Header {
+	isRead := near.Position > 0
+	for !isRead || head.LastOffset() < last {
 		if ok, err := c.Next(); err != nil || !ok {
 			return near, false, err
 		}
+		head, isRead = c.Header, true
 	}
 	matches := head.LastOffset() == last && head.MaxTimestamp == ts
 	return near, matches || sabotage.On(sabotage.TrustIndex), nil

@@ -26,8 +26,7 @@ type delivery struct {
 	*settings
 	group, topic string
 	startBy      time.Time // a request that started later could outlast its lease
-	maxRequests  int
-	isAhead      bool // it was leased while all requests were under way
+	isAhead      bool      // it was leased while all requests were under way
 }
 
 // deliver sends a record, and returns how to end its lease.

@@ -227,6 +227,35 @@ func TestRecordsLeasedAheadSpendNoAttemptInAnOutage(t *testing.T) {
 	})
 }
 
+func TestRecordsLeasedAheadGoBackWhenTheEndpointHangs(t *testing.T) {
+	var requests atomic.Int64
+	endpoint := func(w http.ResponseWriter, r *http.Request) {
+		if n := requests.Add(1); n > 160 && r.Host == "a.test" {
+			hang(w, r)
+		} else {
+			time.Sleep(time.Millisecond)
+		}
+	}
+	inWorld(t, endpoint, func(w *world) {
+		w.pusher.budget.total = 128 << 20
+		w.run(time.Second, func() { w.backlog["q"] = 1000 })
+		w.locked(func() {
+			if locked := 1000 - w.backlog["q"] - w.changes[lease.Accept] - w.changes[lease.Return]; locked != 16 {
+				w.t.Errorf("%d records are locked", locked)
+			}
+		})
+		w.run(2*time.Second, func() {
+			w.backlog["q"], w.configs["ottla.push.concurrency"] = 100, "32"
+			w.configs[config.PushURL], w.configs["ottla.push.allow"] = "http://b.test/hush", "b.test"
+		})
+		w.locked(func() {
+			if w.changes[lease.Accept] != 160+100 {
+				w.t.Errorf("the leases have ended with %v", w.changes)
+			}
+		})
+	})
+}
+
 func TestSlowQueuesLeaveMemoryForAnother(t *testing.T) {
 	var hanging atomic.Int64
 	endpoint := func(w http.ResponseWriter, r *http.Request) {

@@ -126,8 +126,7 @@ func (q *queue) dispatch(pl *plan, n int) time.Duration {
 	for _, r := range records {
 		q.start(&delivery{
 			Record: r, settings: pl.settings, group: q.group, topic: pl.topics[r.Partition.ID].name, startBy: leasedBy,
-			maxRequests: pl.maxRequests,
-		})
+		}, pl.maxRequests)
 	}
 	return 0
 }

@@ -5,6 +5,7 @@ package push
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,15 +14,21 @@ import (
 	"ottla/protocol"
 )
 
-// quickRequest is the time within which an endpoint answers if storing a lease would hold it up noticeably.
-const quickRequest = 10 * time.Millisecond
+const (
+	// quickRequest is the time within which an endpoint answers if storing a lease would hold it up noticeably.
+	quickRequest = 10 * time.Millisecond
+	// stallTime is how long records that were leased ahead wait for any request to end.
+	stallTime = 100 * time.Millisecond
+)
 
 // senders is the goroutines that make a queue's requests.
 type senders struct {
 	mu      sync.Mutex
 	waiting []*delivery
 	running int
-	isQuick bool // the last request was accepted within quickRequest
+	stall   *time.Timer // calls stalled; nil before the first record is leased ahead
+	limit   int         // of running, by the latest plan
+	isQuick bool        // the last request was accepted within quickRequest
 	// outcomes has an entry for each partition whose outcomes a goroutine is storing, with those that come next.
 	outcomes map[protocol.TopicIDPartition][]outcome
 }
@@ -49,60 +56,88 @@ func (s *senders) inFlight() int {
 }
 
 // start has a leased record sent.
-func (q *queue) start(d *delivery) {
+func (q *queue) start(d *delivery, maxRequests int) {
 	q.p.budget.add(&q.held, costOf(&d.Record))
-	d.isAhead = int(q.leases.Add(1)) > d.maxRequests
+	d.isAhead = int(q.leases.Add(1)) > maxRequests
 	q.health.started(d)
 	s := &q.senders
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.waiting = append(s.waiting, d)
-	if s.running < d.maxRequests {
+	s.waiting, s.limit = append(s.waiting, d), maxRequests
+	if s.running < s.limit {
 		s.running++
 		q.p.running.Go(q.send)
 	}
-}
-
-// next returns nil if the caller has to end. It gives up a record that was leased ahead if the endpoint has become
-// slow or has failed, so that the record neither follows an old plan nor spends an attempt in an outage.
-func (s *senders) next() (_ *delivery, isWanted bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.waiting) == 0 || s.running > s.waiting[0].maxRequests {
-		s.running--
-		return nil, false
+	if d.isAhead && s.stall == nil {
+		s.stall = time.AfterFunc(stallTime, q.stalled)
+	} else if d.isAhead {
+		s.stall.Reset(stallTime)
 	}
-	d := s.waiting[0]
-	s.waiting[0], s.waiting = nil, s.waiting[1:]
-	return d, s.isQuick || !d.isAhead
 }
 
 func (q *queue) send() {
-	for d, isWanted := q.senders.next(); d != nil; d, isWanted = q.senders.next() {
-		action, isKnown := lease.Return, true
-		if isWanted {
-			began := time.Now()
-			action, isKnown = q.deliver(d, began)
-			q.senders.mu.Lock()
-			q.senders.isQuick = action == lease.Accept && time.Since(began) < quickRequest
-			q.senders.mu.Unlock()
-		}
+	for d := q.next(); d != nil; d = q.next() {
+		began := time.Now()
+		action, isKnown := q.deliver(d, began)
+		s := &q.senders
+		s.mu.Lock()
+		s.isQuick = isKnown && action == lease.Accept && time.Since(began) < quickRequest
 		if isKnown {
-			q.addOutcome(outcome{d, action})
+			q.end(outcome{d, action})
 		} else {
 			q.p.budget.add(&q.held, -costOf(&d.Record))
+			q.leases.Add(-1)
 		}
-		q.leases.Add(-1) // the next lease is then stored together with this outcome
-		async.Signal(q.finished)
+		s.mu.Unlock()
 	}
 }
 
-func (q *queue) addOutcome(o outcome) {
+// next returns nil if the calling sender has to end.
+func (q *queue) next() *delivery {
 	s := &q.senders
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !s.isQuick {
+		q.giveUpAhead()
+	}
+	if len(s.waiting) == 0 || s.running > s.limit {
+		s.running--
+		return nil
+	}
+	d := s.waiting[0]
+	s.waiting[0], s.waiting = nil, s.waiting[1:]
+	if d.isAhead {
+		s.stall.Reset(stallTime)
+	}
+	return d
+}
+
+func (q *queue) stalled() {
+	s := &q.senders
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isQuick = false
+	q.giveUpAhead()
+}
+
+// giveUpAhead returns the records that were leased ahead, so that they neither follow an old plan, nor spend an attempt
+// in an outage, nor stay locked. The caller holds senders.mu.
+func (q *queue) giveUpAhead() {
+	q.senders.waiting = slices.DeleteFunc(q.senders.waiting, func(d *delivery) bool {
+		if d.isAhead {
+			q.end(outcome{d, lease.Return})
+		}
+		return d.isAhead
+	})
+}
+
+// end has an outcome stored. The next lease need not wait for that. The caller holds senders.mu.
+func (q *queue) end(o outcome) {
+	s := &q.senders
 	earlier, isStoring := s.outcomes[o.Partition]
 	s.outcomes[o.Partition] = append(earlier, o)
+	q.leases.Add(-1)
+	async.Signal(q.finished)
 	if isStoring {
 		return
 	}
