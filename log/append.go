@@ -306,7 +306,7 @@ func (l *Log) writeBatches(
 	if err := (arrivalFile{l}).mark(span.MaxTimestamp, arrival); err != nil {
 		return nil, err
 	}
-	if err := l.noteLateness(arrival); err != nil {
+	if err := l.noteLateness(records, arrival, c); err != nil {
 		return nil, err
 	}
 	if err := l.write(active, records, o, now); err != nil {

@@ -20,6 +20,7 @@ type replicaRun struct {
 	original int                // bytes, with each pointer counted as the batch that it stands for
 	oldest   batch.StorageEpoch // of the pointers
 	newestMs int64              // the largest timestamp
+	behindMs int64              // the least of the batches' largest timestamps; negative if none has one
 }
 
 // appendReplica writes batches that follow the log's end: offsets and epochs never fall. That takes one write, or two
@@ -43,7 +44,7 @@ func (l *Log) appendReplica(records []byte, o AppendOptions, c *Config, info *Ap
 
 // check fills r with the first batches of records, and checks them and their order.
 func (r *replicaRun) check(records []byte, c *Config) error {
-	r.oldest = NoPointer
+	r.oldest, r.behindMs = NoPointer, protocol.NoTimestamp
 	for n := 0; n < len(records); n = len(r.batches) {
 		var h batch.Header
 		rest := records[n:]
@@ -70,6 +71,9 @@ func (r *replicaRun) check(records []byte, c *Config) error {
 		}
 		r.gaps = r.gaps || emptiedByCompaction(&h, c) || n > 0 && h.BaseOffset > r.last.NextOffset()
 		r.newestMs = max(r.newestMs, h.MaxTimestamp)
+		if h.MaxTimestamp >= 0 && (r.behindMs < 0 || h.MaxTimestamp < r.behindMs) {
+			r.behindMs = h.MaxTimestamp
+		}
 		r.last, r.batches, r.original = h, records[:n+h.Size()], r.original+size
 	}
 	return nil
@@ -78,7 +82,7 @@ func (r *replicaRun) check(records []byte, c *Config) error {
 // arrival returns when the batches arrived. If the writer has not told, they arrive now.
 func (r *replicaRun) arrival(told Arrival, c *Config, now int64) Arrival {
 	if told == (Arrival{}) {
-		told = arrivalAt(now, r.first.MaxTimestamp)
+		told = arrivalAt(now, r.behindMs)
 		if c.TrustsTimestamps { // as the leader does, if it is of an earlier release
 			told.LastMs = max(now, r.newestMs)
 		}

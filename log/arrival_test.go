@@ -2,6 +2,7 @@ package log
 
 import (
 	"math"
+	"math/rand/v2"
 	"path"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 	"ottla/protocol"
+	"ottla/protocol/queueheader"
 )
 
 const hourMs = 60 * 60 * 1000
@@ -169,6 +171,55 @@ func TestACrashMakesNoRecordOfASlowClockArriveEarlier(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+func TestAPowerCutBeforeTheFlushMakesNoJobOfASlowClockArriveEarlier(t *testing.T) {
+	for _, header := range []string{queueheader.Delay, queueheader.TTL} {
+		synctest.Test(t, func(t *testing.T) {
+			l := openAging(t, vfs.NewMem())
+			l.write(nowMs(), 0)
+			time.Sleep(time.Minute)
+			arrivedMs, sentMs, job := nowMs(), nowMs()-30_000, batch.NewBuilder()
+			job.Add(sentMs, nil, []byte("v"), batch.RecordHeader{Key: header, Value: []byte("60000")})
+			l.lockIO() // no flush
+			mustAppend(t, l.Log, records(sentMs, "raises the note"), 0)
+			mustAppend(t, l.Log, job.Build(nil), 0)
+			l.writeOut()
+			kept := 0
+			for seed := range uint64(100) {
+				next := openAging(t, l.disk.CrashClone(rand.New(rand.NewPCG(seed, 0)), 0.7))
+				if mustFlush(t, next.Log); next.end.Load() < 3 {
+					continue
+				}
+				kept++
+				if got := next.Arrival(2, 3).of(sentMs); got < arrivedMs {
+					t.Errorf("%s, seed %d: the job is %d ms early", header, seed, arrivedMs-got)
+				}
+			}
+			l.unlockIO()
+			if kept == 0 {
+				t.Error("no power cut has kept the job")
+			}
+		})
+	}
+}
+
+func TestAFollowerWithoutAnAgeNotesTheLatenessOfEachBatch(t *testing.T) {
+	const now = 10 * hourMs
+	var run replicaRun
+	var batches []byte
+	for i, timestamp := range []int64{now, now - hourMs, protocol.NoTimestamp, now} {
+		b := records(timestamp, "v")
+		batch.Place(b, protocol.Offset(i), 0)
+		batches = append(batches, b...)
+	}
+	c := DefaultConfig()
+	if err := run.check(batches, &c); err != nil {
+		t.Fatal(err)
+	}
+	if got := run.arrival(Arrival{}, &c, now).LateMs; got != hourMs {
+		t.Errorf("the lateness is %d ms, want an hour", got)
 	}
 }
 

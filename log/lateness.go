@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ottla/log/batch"
 	"ottla/log/vfs"
 )
 
@@ -23,6 +24,8 @@ const lateHeadroom = 4
 type lateNote struct {
 	boundMs  int64 // 0 without a file
 	isNeeded bool  // a batch was late since the last save of the arrivals began
+	// durableAt is the durable end offset from which the name is durable too.
+	durableAt int64
 }
 
 func parseLateNote(name string) (boundMs int64, ok bool) {
@@ -58,26 +61,32 @@ func createEmpty(fsys vfs.FS, name string) error {
 	return f.Close()
 }
 
-// noteLateness raises the note before a later batch is written. The flush that acknowledges the batch makes the name
-// durable. The caller holds mu.
-func (l *Log) noteLateness(a Arrival) error {
-	old := &l.arrivals.late
+// noteLateness raises the note before later batches are written. The flush that acknowledges them makes the name
+// durable, but a power cut before that could keep a batch without it. So a job with a delay or TTL waits for a sync.
+// Other batches do not, because after a stall all partitions get late ones at once. The caller holds mu.
+func (l *Log) noteLateness(batches []byte, a Arrival, c *Config) error {
+	note := &l.arrivals.late
 	if a.LateMs == 0 || l.tp == metadataLog {
 		return nil
 	}
-	old.isNeeded = true
-	if a.LateMs <= old.boundMs {
-		return nil
+	note.isNeeded = true
+	if a.LateMs > note.boundMs {
+		next := lateNote{boundMs: lateHeadroom * min(a.LateMs, nowMs()), isNeeded: true, durableAt: l.end.Load() + 1}
+		err := l.dir().fs.Rename(note.path(l.path()), next.path(l.path()))
+		if gone(err) { // the first note
+			err = next.create(l.dir().fs, l.path())
+		}
+		if err != nil {
+			return l.fileFailed(err)
+		}
+		*note, l.pending.newFiles = next, true
 	}
-	next := lateNote{boundMs: lateHeadroom * min(a.LateMs, nowMs()), isNeeded: true}
-	err := l.dir().fs.Rename(old.path(l.path()), next.path(l.path()))
-	if gone(err) { // the first note
-		err = next.create(l.dir().fs, l.path())
+	if c.Durable && l.durable.Load() < note.durableAt && batch.MayCountFromArrival(batches) {
+		if err := l.syncDir(); err != nil {
+			return l.fileFailed(err)
+		}
+		note.durableAt = 0
 	}
-	if err != nil {
-		return l.fileFailed(err)
-	}
-	*old, l.pending.newFiles = next, true
 	return nil
 }
 

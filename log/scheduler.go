@@ -208,17 +208,6 @@ func (s *scheduler) redoLimit() int64 {
 	return redoBytes
 }
 
-// DiskKind is what a log directory takes its disk for. It decides how the directory writes.
-type DiskKind string
-
-// The kinds of disks. The last two apply under the present load.
-const (
-	LocalDisk        DiskKind = "local"
-	RemoteDisk       DiskKind = "remote"
-	ShortOfBandwidth DiskKind = "short of bandwidth"
-	ShortOfRequests  DiskKind = "short of requests"
-)
-
 // kind returns the verdict, and the round trip if that is known.
 func (s *scheduler) kind() (_ DiskKind, roundTrip time.Duration) {
 	s.mu.Lock()

@@ -66,10 +66,7 @@ func (n startNote) write(l *Log, old *segment.Segment) error {
 		}
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		var f vfs.File
-		if f, err = fsys.Create(to); err == nil {
-			err = f.Close()
-		}
+		err = createEmpty(fsys, to)
 	}
 	if err != nil {
 		return err

@@ -2,6 +2,17 @@ package log
 
 import "time"
 
+// DiskKind is what a log directory takes its disk for. It decides how the directory writes.
+type DiskKind string
+
+// The kinds of disks. The last two apply under the present load.
+const (
+	LocalDisk        DiskKind = "local"
+	RemoteDisk       DiskKind = "remote"
+	ShortOfBandwidth DiskKind = "short of bandwidth"
+	ShortOfRequests  DiskKind = "short of requests"
+)
+
 // DiskUsage is the state of a log directory's file system at the store's last check, which is at most
 // ten seconds old while the disk responds.
 type DiskUsage struct {

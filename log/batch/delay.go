@@ -1,6 +1,6 @@
 package batch
 
-// This file refuses a delayed record whose due time would be in doubt.
+// This file finds the records that a queue delays or expires, and refuses one whose due time would be in doubt.
 
 import (
 	"fmt"
@@ -8,6 +8,26 @@ import (
 
 	"ottla/protocol/queueheader"
 )
+
+// MayCountFromArrival reports whether a record of some batches has a delay or a TTL. It never waits for memory, so
+// it takes a large compressed batch to have one.
+func MayCountFromArrival(batches []byte) (may bool) {
+	var h Header
+	for ; len(batches) > 0 && !may; batches = batches[h.Size():] {
+		if ParseHeader(batches, &h) != nil {
+			return true
+		}
+		if h.Attributes.Pointer() {
+			continue
+		}
+		err := Visit(batches, smallWhole, func(r *Record) bool {
+			may = r.Headers.Last(queueheader.Delay) != nil || r.Headers.Last(queueheader.TTL) != nil
+			return !may
+		})
+		may = may || err != nil
+	}
+	return may
+}
 
 // looksCopied reports whether a queue would take a record with this timestamp for a copy of an older one.
 func (o *ValidateOptions) looksCopied(timestamp int64) bool {
