@@ -53,6 +53,7 @@ type flushSample struct {
 	synced  int64 // the part of records that did not go through the redo log
 
 	hasOtherWork bool // it has made new files durable, so its time says little about the disk
+	lacksCPU     bool // the machine had no CPU time to spare, which also delays a flush
 }
 
 // diskModel is what a log directory has observed of its disk, and which way of writing follows from that. It has
@@ -160,11 +161,13 @@ func (m *diskModel) flushed(f flushSample, now time.Duration) {
 	s := &m.sample
 	s.passes++
 	s.records += f.records
-	s.busyTime += f.took
 	if f.records >= largePass {
 		s.largePasses++
 	}
-	if m.isSlow(f) && !f.hasOtherWork {
+	if !f.lacksCPU {
+		s.busyTime += f.took
+	}
+	if m.isSlow(f) && !f.hasOtherWork && !f.lacksCPU {
 		s.slowPasses++
 		s.slowTime += f.took
 	}

@@ -63,6 +63,22 @@ func TestTheWayOfWritingFollowsTheLoadAndTheVolume(t *testing.T) {
 	}
 }
 
+func TestFlushesThatWaitForACPUKeepTheRedoLog(t *testing.T) {
+	for idleCores, wantsBypass := range map[float64]bool{0.1: false, 1: true, 0: true} { // 0 is unknown
+		r, meter, hasBypassed := newModelRun(), cpuMeter{}, false
+		readIdle := func() time.Duration { return time.Duration(idleCores * float64(r.now)) }
+		for range 1000 {
+			r.now += queued
+			meter.update(r.now, readIdle)
+			r.flushed(flushSample{took: queued, trips: 1, records: 6e5, written: 12e5, lacksCPU: meter.isSaturated}, r.now)
+			hasBypassed = hasBypassed || r.scarce
+		}
+		if hasBypassed != wantsBypass {
+			t.Errorf("with %v idle cores, the redo log was bypassed: %v", idleCores, hasBypassed)
+		}
+	}
+}
+
 func TestAStalledFlushDoesNotChangeTheWayOfWriting(t *testing.T) {
 	r := newModelRun()
 	r.play(5050*time.Millisecond, flushes{40, prompt}, flushes{})
