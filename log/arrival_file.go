@@ -23,6 +23,7 @@ func (ld loader) loadArrivals(segs []*segment.Segment, end protocol.Offset) erro
 		return err
 	}
 	l.arrivals.hasFile = !gone(err)
+	l.arrivals.late.durableAt = int64(end) + 1 // a killed process may have left the note without a sync
 	// The log may have been truncated since, also by a release that does not know the file. An offset
 	// that still has its leader epoch proves that all records before it are the same.
 	n, epochs := len(stored), l.epochs.entries

@@ -175,15 +175,22 @@ func TestACrashMakesNoRecordOfASlowClockArriveEarlier(t *testing.T) {
 }
 
 func TestAPowerCutBeforeTheFlushMakesNoJobOfASlowClockArriveEarlier(t *testing.T) {
-	for _, header := range []string{queueheader.Delay, queueheader.TTL} {
+	for header, isKilledFirst := range map[string]bool{queueheader.Delay: true, queueheader.TTL: false} {
 		synctest.Test(t, func(t *testing.T) {
 			l := openAging(t, vfs.NewMem())
 			l.write(nowMs(), 0)
 			time.Sleep(time.Minute)
+			if isKilledFirst { // which leaves a note that is not durable
+				disk := l.disk.CrashClone(nil, 1)
+				if err := (lateNote{boundMs: hourMs}).create(disk, l.path()); err != nil {
+					t.Fatal(err)
+				}
+				l = openAging(t, disk)
+			}
 			arrivedMs, sentMs, job := nowMs(), nowMs()-30_000, batch.NewBuilder()
 			job.Add(sentMs, nil, []byte("v"), batch.RecordHeader{Key: header, Value: []byte("60000")})
+			mustAppend(t, l.Log, records(sentMs, "needs the note"), 0)
 			l.lockIO() // no flush
-			mustAppend(t, l.Log, records(sentMs, "raises the note"), 0)
 			mustAppend(t, l.Log, job.Build(nil), 0)
 			l.writeOut()
 			kept := 0

@@ -14,7 +14,7 @@ type cpuMeter struct {
 
 // update reads the machine's idle time, which is 0 if unknown, unless the last reading is recent.
 func (m *cpuMeter) update(now time.Duration, readIdle func() time.Duration) {
-	if now-m.readAt < sampleTime/2 {
+	if now-m.readAt < sampleTime {
 		return
 	}
 	idle := readIdle()

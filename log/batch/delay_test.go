@@ -31,9 +31,9 @@ func TestADelayWithTwoPossibleEndsIsRefused(t *testing.T) {
 		"the largest fixed time": {
 			behind:  48 * hour,
 			headers: []RecordHeader{delay(49 * hour), {queueheader.DeliverAt, []byte("9223372036854775807")}},
-			refused: true,
 		},
-		"LogAppendTime": {behind: 48 * hour, headers: []RecordHeader{delay(49 * hour)}, stamps: true},
+		"an endless delay": {behind: 48 * hour, headers: []RecordHeader{delay("99999999999999999999")}, refused: true},
+		"LogAppendTime":    {behind: 48 * hour, headers: []RecordHeader{delay(49 * hour)}, stamps: true},
 	} {
 		for codec := None; codec <= Zstd; codec++ {
 			for _, size := range []int{5, 2 * windowSize, maxChecked} {

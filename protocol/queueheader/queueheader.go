@@ -3,8 +3,8 @@
 package queueheader
 
 import (
+	"bytes"
 	"encoding/base64"
-	"math"
 	"strconv"
 )
 
@@ -23,13 +23,14 @@ const CopiedAfterMs = 24 * 60 * 60 * 1000
 // MaxDigits is the longest number in a header.
 const MaxDigits = 64
 
-// Number reads a header's value: decimal digits, below MaxInt64. A queue ignores any other value.
+// Number reads a header's value: decimal digits, which count as MaxInt64 if they exceed it. A queue ignores any
+// other value.
 func Number(value []byte) (n int64, ok bool) {
-	if len(value) == 0 || len(value) > MaxDigits {
+	if len(value) == 0 || len(value) > MaxDigits || len(bytes.TrimLeft(value, "0123456789")) > 0 {
 		return 0, false
 	}
-	u, err := strconv.ParseUint(string(value), 10, 63)
-	return int64(u), err == nil && u < math.MaxInt64
+	n, _ = strconv.ParseInt(string(value), 10, 64) // out of range, it returns the largest value
+	return n, true
 }
 
 // MaxPriority is the priority that is delivered first.

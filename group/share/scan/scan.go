@@ -162,20 +162,23 @@ func (s *Scanner) schedule(e *queue.Entry, t *timing, timestamp, lateMs int64) {
 		}
 	}
 	if s.settings.Priority {
-		priority, _ := number(e, t.priority, queueheader.MaxPriority)
-		e.Priority = uint8(priority)
+		if priority, _ := number(e, t.priority, math.MaxInt64); priority <= queueheader.MaxPriority {
+			e.Priority = uint8(priority)
+		} else {
+			e.Flags |= queue.Malformed
+		}
 	}
 }
 
-// number reads a header value of decimal digits that is at most limit. Any other value counts as
-// absent, and marks e as malformed.
+// number reads a header value of decimal digits, and cuts it to limit: a job that is to wait for ever must not run at
+// once. Any other value counts as absent, and marks e as malformed. So does every value if limit is negative.
 func number(e *queue.Entry, value []byte, limit int64) (n int64, ok bool) {
 	if value == nil {
 		return 0, false
 	}
-	if n, ok = queueheader.Number(value); !ok || n > limit {
+	if n, ok = queueheader.Number(value); !ok || limit < 0 {
 		e.Flags |= queue.Malformed
 		return 0, false
 	}
-	return n, true
+	return min(n, limit), true
 }

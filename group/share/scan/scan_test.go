@@ -65,6 +65,7 @@ func TestGroupWithoutQueueSettingsIsNotScanned(t *testing.T) {
 func TestHeadersBecomeEntries(t *testing.T) {
 	const stamp = 1000
 	malformed := queue.Entry{Flags: queue.Malformed}
+	endless := queue.Entry{DeliverAtMs: queue.Never - 1, Flags: queue.HasDeliverAt}
 	on, off := scanner(t, featuresOn), scanner(t, "ottla.share.delay.ms=1")
 	for headers, want := range map[string]queue.Entry{
 		"":                                      {},
@@ -78,9 +79,9 @@ func TestHeadersBecomeEntries(t *testing.T) {
 		"ottla.priority=":                       malformed,
 		"ottla.delay.ms=-1":                     malformed,
 		"ottla.delay.ms=1.5":                    malformed,
-		"ottla.delay.ms=9223372036854775000":    malformed,
-		"ottla.ttl.ms=9223372036854775807":      malformed,
-		"ottla.deliver.at=18446744073709551617": malformed,
+		"ottla.delay.ms=9223372036854775000":    endless,
+		"ottla.ttl.ms=9223372036854775807":      {TTLMs: queue.Never - 1 - stamp, Flags: queue.HasTTL},
+		"ottla.deliver.at=18446744073709551617": endless,
 	} {
 		b := batch.NewBuilder()
 		b.Add(stamp, nil, nil, headersIn(headers)...)
