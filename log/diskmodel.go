@@ -34,6 +34,8 @@ const (
 	trialTime                                   = 2 * time.Second
 	leastRedoHold, leastScarceHold, longestHold = 500 * time.Millisecond, 10 * time.Second, 10 * time.Minute
 	holdGrowth                                  = 8
+	// Without spare CPU time, flushes look congested for this long before a trial tells whether they are.
+	cpuPatience = 3 * time.Second
 
 	// A disk counts as having producers for this long after a flush. The time is shorter on a local disk, where
 	// background work delays a flush only briefly.
@@ -81,6 +83,8 @@ type diskModel struct {
 	redoHold      time.Duration // the redo log is used for at least this long
 	scarceHold    time.Duration // and is tried again after this long
 	lostPassBytes int64         // commitBytes when bypassing it last lost a trial
+	doubtfulTime  time.Duration // of congestion without spare CPU time, since a trial last lost
+	redoRate      float64       // of records with the redo log, a slow moving average
 }
 
 // loadSample adds up the disk's work since a time.
@@ -88,6 +92,7 @@ type loadSample struct {
 	since, busyTime, slowTime       time.Duration
 	passes, slowPasses, largePasses int
 	records, bytes                  int64
+	lacksCPU                        bool
 }
 
 func newDiskModel() diskModel {
@@ -161,13 +166,12 @@ func (m *diskModel) flushed(f flushSample, now time.Duration) {
 	s := &m.sample
 	s.passes++
 	s.records += f.records
+	s.busyTime += f.took
+	s.lacksCPU = f.lacksCPU
 	if f.records >= largePass {
 		s.largePasses++
 	}
-	if !f.lacksCPU {
-		s.busyTime += f.took
-	}
-	if m.isSlow(f) && !f.hasOtherWork && !f.lacksCPU {
+	if m.isSlow(f) && !f.hasOtherWork {
 		s.slowPasses++
 		s.slowTime += f.took
 	}
@@ -196,6 +200,12 @@ func (m *diskModel) transferred(bytes int64, now time.Duration) {
 	m.rate = approach(m.rate, throughput, span, rateTime)
 	// One stalled flush among many quick ones is no congestion.
 	congested := s.slowTime > span/2 && 2*s.slowPasses > s.passes
+	if s.lacksCPU && !m.scarce && m.doubtfulTime < cpuPatience {
+		if congested {
+			m.doubtfulTime += span
+		}
+		congested, s.busyTime = false, 0
+	}
 	if congested && !m.scarce && throughput < m.bandwidth {
 		m.bandwidth = approach(m.bandwidth, throughput, min(span, rateTime), forgetTime)
 	}
@@ -229,7 +239,7 @@ func (m *diskModel) reviewBypass(recordRate float64, span, now time.Duration) {
 	switch {
 	case m.recordRate < max(share*m.bandwidth, m.leastRate):
 		m.redoHold, m.scarceHold, m.lostPassBytes = nextHold(m.redoHold, leastRedoHold, age), 0, m.passBytes
-		m.scarce, m.since = false, now
+		m.scarce, m.since, m.doubtfulTime = false, now, 0
 	case age >= m.scarceHold, m.predicted && m.bandwidth >= m.limit:
 		m.scarce, m.since, m.redoHold = false, now, 0
 	}
@@ -239,6 +249,7 @@ func (m *diskModel) reviewBypass(recordRate float64, span, now time.Duration) {
 // not tell whether bytes or requests are short.
 func (m *diskModel) reviewRedo(recordRate float64, congested bool, span, now time.Duration) {
 	age := now - m.since
+	m.redoRate = approach(m.redoRate, recordRate, span, cpuPatience/4)
 	// Earlier trials say nothing about another load.
 	if isIdle := !congested && recordRate < m.bandwidth/8; isIdle {
 		m.redoHold, m.scarceHold = 0, 0
@@ -263,6 +274,9 @@ func (m *diskModel) reviewRedo(recordRate float64, congested bool, span, now tim
 		m.scarce, m.strained, m.since = true, false, now
 		// A new directory has yet to learn its bandwidth. The sample tells something, although it may be a burst.
 		m.leastRate = float64(m.sample.records) / max(span, sampleTime/2).Seconds() / 3
+		if m.doubtfulTime >= cpuPatience { // the disk may have bandwidth to spare, so the trial must gain something
+			m.leastRate = m.redoRate
+		}
 		// The trial gets a head start, because its first syncs write older records too.
 		m.recordRate = 1.5 * max(redoShare*m.bandwidth, m.leastRate)
 	}

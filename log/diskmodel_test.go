@@ -8,7 +8,9 @@ import (
 // modelRun feeds a diskModel the flushes of a volume with a round trip of 1 ms.
 type modelRun struct {
 	diskModel
-	now time.Duration
+	now       time.Duration
+	cpu       cpuMeter
+	idleCores float64 // 0 is unknown
 }
 
 func newModelRun() *modelRun {
@@ -38,6 +40,8 @@ func (r *modelRun) play(span time.Duration, withRedo, without flushes) float64 {
 			bytes = without.mbPerSecond * 10_000
 			sample = flushSample{took: without.took, trips: syncTrips, records: bytes, written: bytes * 6 / 5}
 		}
+		r.cpu.update(r.now, func() time.Duration { return time.Duration(r.idleCores * float64(r.now)) })
+		sample.lacksCPU = r.cpu.isSaturated
 		r.flushed(sample, r.now)
 	}
 	return float64(bypassed) / float64(span)
@@ -63,18 +67,16 @@ func TestTheWayOfWritingFollowsTheLoadAndTheVolume(t *testing.T) {
 	}
 }
 
-func TestFlushesThatWaitForACPUKeepTheRedoLog(t *testing.T) {
-	for idleCores, wantsBypass := range map[float64]bool{0.1: false, 1: true, 0: true} { // 0 is unknown
-		r, meter, hasBypassed := newModelRun(), cpuMeter{}, false
-		readIdle := func() time.Duration { return time.Duration(idleCores * float64(r.now)) }
-		for range 1000 {
-			r.now += queued
-			meter.update(r.now, readIdle)
-			r.flushed(flushSample{took: queued, trips: 1, records: 6e5, written: 12e5, lacksCPU: meter.isSaturated}, r.now)
-			hasBypassed = hasBypassed || r.scarce
-		}
-		if hasBypassed != wantsBypass {
-			t.Errorf("with %v idle cores, the redo log was bypassed: %v", idleCores, hasBypassed)
+func TestWithoutSpareCPUTimeBypassingTheRedoLogMustGainSomething(t *testing.T) {
+	for _, c := range []struct {
+		idleCores   float64
+		mbPerSecond int64 // without the redo log
+		least, most float64
+	}{{0.1, 55, 0.001, 0.05}, {0.1, 104, 0.9, 1}, {1, 55, 0.9, 1}, {0, 55, 0.9, 1}} {
+		r := newModelRun()
+		r.idleCores = c.idleCores
+		if share := r.play(5*time.Minute, flushes{65, queued}, flushes{c.mbPerSecond, queued}); share < c.least || share > c.most {
+			t.Errorf("%+v: the redo log is bypassed for %.3f of the time", c, share)
 		}
 	}
 }
