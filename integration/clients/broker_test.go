@@ -55,6 +55,17 @@ func startOttla(t *testing.T, args ...string) *broker {
 	return serveOttla(t, filepath.Join(t.TempDir(), "data"), args...)
 }
 
+// joinArgs returns the arguments that join b's cluster. It waits, because b opens its port before it has a secret.
+func (b *broker) joinArgs(t *testing.T) []string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if _, err := b.AwaitLine(ctx, process.ReadyPrefix); err != nil {
+		t.Fatal(err)
+	}
+	return process.JoinArgs(b.address, b.data)
+}
+
 // storeKafkasMinISR sets the cluster-wide default that Apache Kafka stores at its first start, and that tools list.
 func (b *broker) storeKafkasMinISR(t *testing.T) {
 	t.Helper()

@@ -63,7 +63,7 @@ func formOttla(t *testing.T, count int) nodes {
 	first := startOttla(t, settings...)
 	first.storeKafkasMinISR(t)
 	first.another = func(t *testing.T) *broker {
-		b := startOttla(t, append(settings, process.JoinArgs(first.address, first.data)...)...)
+		b := startOttla(t, append(settings, first.joinArgs(t)...)...)
 		t.Cleanup(b.Kill) // who ends last would wait for others to take over
 		return b
 	}

@@ -40,7 +40,7 @@ func startOpenRegistry(t *testing.T, flag, path string) *registryCluster {
 		t.Cleanup(b.Kill) // the last node would wait for a quorum
 		c.brokers, c.urls = append(c.brokers, b.address), append(c.urls, "http://"+address+path)
 		if join == nil {
-			join = process.JoinArgs(b.address, b.data)
+			join = b.joinArgs(t)
 			c.admin = []string{"--brokers", b.address}
 		}
 		mustRunOttla(t, "cluster", "health", "--wait", "2m", "--brokers", b.address)

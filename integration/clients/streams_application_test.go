@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/diskless"
-	"ottla/integration/process"
 )
 
 // A stateful application with exactly-once processing runs as two instances. While input arrives, the
@@ -102,7 +101,7 @@ func formStreamsCluster(t *testing.T, settings ...string) nodes {
 	}
 	all := nodes{startOttla(t, append(settings, "--set", "broker.rack=rack1")...)}
 	t.Cleanup(all[0].Kill)
-	settings = append(settings, process.JoinArgs(all[0].address, all[0].data)...)
+	settings = append(settings, all[0].joinArgs(t)...)
 	for len(all) < 3 {
 		b := startOttla(t, append(settings, "--set", fmt.Sprint("broker.rack=rack", len(all)+1))...)
 		t.Cleanup(b.Kill)

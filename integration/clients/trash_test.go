@@ -31,7 +31,7 @@ func formTrashCluster(ctx context.Context, t *testing.T) *trashCluster {
 	settings := []string{"--storage", "file://" + t.TempDir(), "--set", "group.initial.rebalance.delay.ms=0"}
 	all := nodes{startOttla(t, settings...)}
 	for range 2 {
-		all = append(all, startOttla(t, slices.Concat(settings, process.JoinArgs(all[0].address, all[0].data))...))
+		all = append(all, startOttla(t, slices.Concat(settings, all[0].joinArgs(t))...))
 		all.await(t)
 	}
 	t.Cleanup(func() {

@@ -27,7 +27,7 @@ func deleteAndRestoreOrders(t *testing.T, kill bool) {
 	defer cancel()
 	c := &trashCluster{t, ctx, nodes{startOttla(t)}}
 	for range 2 {
-		c.all = append(c.all, startOttla(t, process.JoinArgs(c.all[0].address, c.all[0].data)...))
+		c.all = append(c.all, startOttla(t, c.all[0].joinArgs(t)...))
 		c.all.await(t)
 	}
 	var seeds []string
