@@ -5,8 +5,8 @@ import "time"
 // leastIdleCores is how much of a core must be idle for a slow flush to count as the disk's fault.
 const leastIdleCores = 0.4
 
-// cpuMeter finds out whether the machine's CPUs are the limit. Writing records only once then gains nothing: it makes
-// the replicas of a partition wait for their syncs at the same time, while the redo log keeps them all busy.
+// cpuMeter finds out whether the machine's CPUs are the limit. Writing records only once may then be slower, because
+// all replicas of a partition wait for their syncs at the same time.
 type cpuMeter struct {
 	readAt, idle time.Duration
 	isSaturated  bool

@@ -83,7 +83,7 @@ type diskModel struct {
 	redoHold      time.Duration // the redo log is used for at least this long
 	scarceHold    time.Duration // and is tried again after this long
 	lostPassBytes int64         // commitBytes when bypassing it last lost a trial
-	doubtfulTime  time.Duration // of congestion without spare CPU time, since a trial last lost
+	doubtfulTime  time.Duration // of congestion without spare CPU time; see cpuPatience
 	redoRate      float64       // of records with the redo log, a slow moving average
 }
 
@@ -200,10 +200,7 @@ func (m *diskModel) transferred(bytes int64, now time.Duration) {
 	m.rate = approach(m.rate, throughput, span, rateTime)
 	// One stalled flush among many quick ones is no congestion.
 	congested := s.slowTime > span/2 && 2*s.slowPasses > s.passes
-	if s.lacksCPU && !m.scarce && m.doubtfulTime < cpuPatience {
-		if congested {
-			m.doubtfulTime += span
-		}
+	if !m.scarce && m.isInDoubt(congested, span) {
 		congested, s.busyTime = false, 0
 	}
 	if congested && !m.scarce && throughput < m.bandwidth {
@@ -220,6 +217,20 @@ func (m *diskModel) transferred(bytes int64, now time.Duration) {
 		m.reviewRedo(recordRate, congested, span, now)
 	}
 	m.sample = loadSample{since: now}
+}
+
+// isInDoubt reports whether waits for a CPU may explain the sample, and counts how long that has been so.
+func (m *diskModel) isInDoubt(congested bool, span time.Duration) bool {
+	switch {
+	case !m.sample.lacksCPU:
+		m.doubtfulTime = max(m.doubtfulTime-span, 0)
+		return false
+	case m.doubtfulTime >= cpuPatience:
+		return false
+	case congested:
+		m.doubtfulTime += span
+	}
+	return true
 }
 
 // approach moves an average toward a value that has held for span.

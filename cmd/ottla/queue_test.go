@@ -102,6 +102,13 @@ func queueCreateAgain(t *testing.T, b broker) {
 }
 
 func queueDescribeAndExplain(t *testing.T, b broker) {
+	b.says(t, "", "queue create never")
+	b.says(t, "job\n", "produce never --header ottla.delay.ms=9223372036854775807")
+	if out := b.says(t, "", "consume never --share --exit-at-end"); out != "" {
+		t.Errorf("consumed %q", out)
+	}
+	b.says(t, "", "queue explain never --offset 0", "Its delay never ends")
+
 	b.says(t, "", "queue create mail --delay --order key", "mail mail dlq.mail mail,dlq.mail")
 	if out := b.says(t, "late\n", "produce mail --key k --delay 1h"); strings.Contains(out, "warning") {
 		t.Error(out)

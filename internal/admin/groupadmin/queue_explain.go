@@ -206,6 +206,10 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 		}
 	case sharestatus.Delayed:
 		f.Advice = "Nothing needs to be done: it is due at " + until + "."
+		if e.Until.Year() >= 9999 { // which stands for any later time
+			f.Advice = "Its delay never ends, so retention waits for ever. The group config ottla.share.delay.max.ms " +
+				"shortens such delays."
+		}
 	case sharestatus.InFlight:
 		holder := "member " + e.Member
 		if at := slices.IndexFunc(q.Members, func(m QueueMember) bool { return m.ID == e.Member }); at >= 0 {
