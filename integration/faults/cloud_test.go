@@ -64,7 +64,9 @@ func changingLoadSurvives(r *rig, kind string) {
 	r.must(err, "volume")
 	r.Cleanup(func() { r.must(disk.Close(), "remove the volume") })
 	v := &volume{rig: r, image: disk.Device, dir: disk.Dir, options: fileSystems[kind].options, modelled: true}
-	r.must(disk.Limit(model.Baseline), "limit the volume")
+	limits := model.Baseline
+	limits.MBPerS /= 2 // so that the volume is the limit, and not the CPUs that the node shares with its producers
+	r.must(disk.Limit(limits), "limit the volume")
 	n := r.started(filepath.Join(v.dir, "data"))
 	for run := range r.runs {
 		topic := r.name("cloud")
