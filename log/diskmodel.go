@@ -22,9 +22,11 @@ const (
 	// syncTrips is the round trips of such a sync: the bytes, the journal's blocks and its commit record.
 	syncTrips = 3
 
-	// The redo log carries at most half of the bandwidth, so it is bypassed only while records take redoShare of it.
-	// Flushes of deepQueue bytes are slow either way, and save bandwidth from deepShare on.
-	redoShare, deepShare, deepQueue = 0.4, 0.3, 2 << 20
+	// The redo log can carry redoLimit of the bandwidth. A trial of bypassing it begins when records take redoShare,
+	// or deepShare in large flushes, and must then reach redoLimit. If CPU time is what is short, it does not.
+	redoLimit, redoShare, deepShare = 0.48, 0.4, 0.3
+	// evidentBytes of records in slow flushes end a sample early.
+	evidentBytes = 4 << 20
 	// largePass is the size of the flushes that a deep queue makes through the redo log.
 	largePass = 384 << 10
 	// limitMargin allows for bursts, and for errors in the count of bytes.
@@ -34,8 +36,6 @@ const (
 	trialTime                                   = 2 * time.Second
 	leastRedoHold, leastScarceHold, longestHold = 500 * time.Millisecond, 10 * time.Second, 10 * time.Minute
 	holdGrowth                                  = 8
-	// Without spare CPU time, flushes look congested for this long before a trial tells whether they are.
-	cpuPatience = 3 * time.Second
 
 	// A disk counts as having producers for this long after a flush. The time is shorter on a local disk, where
 	// background work delays a flush only briefly.
@@ -55,7 +55,6 @@ type flushSample struct {
 	synced  int64 // the part of records that did not go through the redo log
 
 	hasOtherWork bool // it has made new files durable, so its time says little about the disk
-	lacksCPU     bool // the machine had no CPU time to spare, which also delays a flush
 }
 
 // diskModel is what a log directory has observed of its disk, and which way of writing follows from that. It has
@@ -83,8 +82,6 @@ type diskModel struct {
 	redoHold      time.Duration // the redo log is used for at least this long
 	scarceHold    time.Duration // and is tried again after this long
 	lostPassBytes int64         // commitBytes when bypassing it last lost a trial
-	doubtfulTime  time.Duration // of congestion without spare CPU time; see cpuPatience
-	redoRate      float64       // of records with the redo log, a slow moving average
 }
 
 // loadSample adds up the disk's work since a time.
@@ -92,7 +89,6 @@ type loadSample struct {
 	since, busyTime, slowTime       time.Duration
 	passes, slowPasses, largePasses int
 	records, bytes                  int64
-	lacksCPU                        bool
 }
 
 func newDiskModel() diskModel {
@@ -167,7 +163,6 @@ func (m *diskModel) flushed(f flushSample, now time.Duration) {
 	s.passes++
 	s.records += f.records
 	s.busyTime += f.took
-	s.lacksCPU = f.lacksCPU
 	if f.records >= largePass {
 		s.largePasses++
 	}
@@ -192,7 +187,7 @@ func (m *diskModel) transferred(bytes int64, now time.Duration) {
 	s.bytes += bytes
 	m.moved += bytes
 	span := now - s.since
-	isEvident := s.records >= 2*deepQueue && s.slowTime >= sampleTime/4
+	isEvident := s.records >= evidentBytes && s.slowTime >= sampleTime/4
 	if span <= 0 || (span < sampleTime && !isEvident) {
 		return
 	}
@@ -200,9 +195,6 @@ func (m *diskModel) transferred(bytes int64, now time.Duration) {
 	m.rate = approach(m.rate, throughput, span, rateTime)
 	// One stalled flush among many quick ones is no congestion.
 	congested := s.slowTime > span/2 && 2*s.slowPasses > s.passes
-	if !m.scarce && m.isInDoubt(congested, span) {
-		congested, s.busyTime = false, 0
-	}
 	if congested && !m.scarce && throughput < m.bandwidth {
 		m.bandwidth = approach(m.bandwidth, throughput, min(span, rateTime), forgetTime)
 	}
@@ -219,40 +211,24 @@ func (m *diskModel) transferred(bytes int64, now time.Duration) {
 	m.sample = loadSample{since: now}
 }
 
-// isInDoubt reports whether waits for a CPU may explain the sample, and counts how long that has been so.
-func (m *diskModel) isInDoubt(congested bool, span time.Duration) bool {
-	switch {
-	case !m.sample.lacksCPU:
-		m.doubtfulTime = max(m.doubtfulTime-span, 0)
-		return false
-	case m.doubtfulTime >= cpuPatience:
-		return false
-	case congested:
-		m.doubtfulTime += span
-	}
-	return true
-}
-
 // approach moves an average toward a value that has held for span.
 func approach(average, value float64, span, constant time.Duration) float64 {
 	return average + (value-average)*float64(span)/float64(span+constant)
 }
 
-// reviewBypass returns to the redo log unless the directory carries about as much as that could. The bandwidth may be
+// reviewBypass returns to the redo log unless the directory carries more than that could. The bandwidth may be
 // underestimated, so it also returns from time to time.
 func (m *diskModel) reviewBypass(recordRate float64, span, now time.Duration) {
 	age := now - m.since
 	m.recordRate = approach(m.recordRate, recordRate, span, rateTime)
-	share := redoShare
-	if m.passBytes >= deepQueue {
-		share = deepShare
-	}
 	switch {
-	case m.recordRate < max(share*m.bandwidth, m.leastRate):
+	case m.recordRate < max(redoLimit*m.bandwidth, m.leastRate):
 		m.redoHold, m.scarceHold, m.lostPassBytes = nextHold(m.redoHold, leastRedoHold, age), 0, m.passBytes
-		m.scarce, m.since, m.doubtfulTime = false, now, 0
-	case age >= m.scarceHold, m.predicted && m.bandwidth >= m.limit:
+		m.scarce, m.since = false, now
+	case m.predicted && m.bandwidth >= m.limit:
 		m.scarce, m.since, m.redoHold = false, now, 0
+	case age >= m.scarceHold: // for long enough that the rate can show a higher bandwidth
+		m.scarce, m.since, m.redoHold, m.lostPassBytes = false, now, 2*rateTime, m.passBytes
 	}
 }
 
@@ -260,7 +236,6 @@ func (m *diskModel) reviewBypass(recordRate float64, span, now time.Duration) {
 // not tell whether bytes or requests are short.
 func (m *diskModel) reviewRedo(recordRate float64, congested bool, span, now time.Duration) {
 	age := now - m.since
-	m.redoRate = approach(m.redoRate, recordRate, span, cpuPatience/4)
 	// Earlier trials say nothing about another load.
 	if isIdle := !congested && recordRate < m.bandwidth/8; isIdle {
 		m.redoHold, m.scarceHold = 0, 0
@@ -285,11 +260,8 @@ func (m *diskModel) reviewRedo(recordRate float64, congested bool, span, now tim
 		m.scarce, m.strained, m.since = true, false, now
 		// A new directory has yet to learn its bandwidth. The sample tells something, although it may be a burst.
 		m.leastRate = float64(m.sample.records) / max(span, sampleTime/2).Seconds() / 3
-		if m.doubtfulTime >= cpuPatience { // the disk may have bandwidth to spare, so the trial must gain something
-			m.leastRate = m.redoRate
-		}
 		// The trial gets a head start, because its first syncs write older records too.
-		m.recordRate = 1.5 * max(redoShare*m.bandwidth, m.leastRate)
+		m.recordRate = 1.25 * max(redoLimit*m.bandwidth, m.leastRate)
 	}
 }
 

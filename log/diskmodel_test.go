@@ -8,9 +8,7 @@ import (
 // modelRun feeds a diskModel the flushes of a volume with a round trip of 1 ms.
 type modelRun struct {
 	diskModel
-	now       time.Duration
-	cpu       cpuMeter
-	idleCores float64 // 0 is unknown
+	now time.Duration
 }
 
 func newModelRun() *modelRun {
@@ -40,8 +38,6 @@ func (r *modelRun) play(span time.Duration, withRedo, without flushes) float64 {
 			bytes = without.mbPerSecond * 10_000
 			sample = flushSample{took: without.took, trips: syncTrips, records: bytes, written: bytes * 6 / 5}
 		}
-		r.cpu.update(r.now, func() time.Duration { return time.Duration(r.idleCores * float64(r.now)) })
-		sample.lacksCPU = r.cpu.isSaturated
 		r.flushed(sample, r.now)
 	}
 	return float64(bypassed) / float64(span)
@@ -67,16 +63,14 @@ func TestTheWayOfWritingFollowsTheLoadAndTheVolume(t *testing.T) {
 	}
 }
 
-func TestWithoutSpareCPUTimeBypassingTheRedoLogMustGainSomething(t *testing.T) {
-	for _, c := range []struct {
-		idleCores   float64
-		mbPerSecond int64 // without the redo log
-		least, most float64
-	}{{0.1, 55, 0.001, 0.05}, {0.1, 104, 0.9, 1}, {1, 55, 0.9, 1}, {0, 55, 0.9, 1}} {
+// Waits for a CPU look like congestion.
+func TestTheRedoLogStaysIfBypassingItCarriesLess(t *testing.T) {
+	for name, earlier := range map[string]flushes{"a new directory": {1, prompt}, "a low bandwidth": {45, queued}} {
 		r := newModelRun()
-		r.idleCores = c.idleCores
-		if share := r.play(5*time.Minute, flushes{65, queued}, flushes{c.mbPerSecond, queued}); share < c.least || share > c.most {
-			t.Errorf("%+v: the redo log is bypassed for %.3f of the time", c, share)
+		r.play(time.Minute, earlier, flushes{20, queued})
+		r.play(time.Second, flushes{1, prompt}, flushes{1, prompt})
+		if share := r.play(5*time.Minute, flushes{65, queued}, flushes{55, queued}); share == 0 || share > 0.05 {
+			t.Errorf("%s: the redo log is bypassed for %.3f of the time", name, share)
 		}
 	}
 }

@@ -27,7 +27,6 @@ type flusher struct {
 	inlineRequested atomic.Bool  // an appender has promised to call Store.RunFlush
 	window          commitWindow // delays a group commit on a quick disk, to collect more appends
 	gather          gatherer     // does the same on a slow disk
-	cpu             cpuMeter     // guarded by commitLock
 
 	barriers barriers
 	mount    vfs.Mount   // syncs many files at once; nil if they must be synced one by one
@@ -269,10 +268,6 @@ func (f *flusher) adapt(sample flushSample, gathered amount, ended time.Duration
 		f.window.flushed(sample.took, int64(ended))
 	}
 	if sample.records > 0 {
-		if f.dir.disk.remoteTrip.Load() > 0 { // a local disk's limits allow for waits for a CPU
-			f.cpu.update(ended, f.dir.fs.IdleCPU)
-			sample.lacksCPU = f.cpu.isSaturated
-		}
 		if f.dir.disk.flushed(sample, ended) {
 			f.gather.flushed(gathered, len(f.work), sample.took, ended)
 		} else {

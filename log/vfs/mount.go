@@ -24,8 +24,6 @@ type mounts interface {
 	// RoundTrip measures the disk's smallest request, by overwriting the first block of a file that it may create. It
 	// returns the quickest of a few writes, or the first that takes less than enough. It is 0 if that is not known.
 	RoundTrip(name string, enough time.Duration) time.Duration
-	// IdleCPU returns the time that the machine's CPUs have had to spare since it started, or 0 if that is not known.
-	IdleCPU() time.Duration
 }
 
 // NoMounts is the Mounts of an FS whose files are synced one by one.
@@ -37,7 +35,6 @@ func (NoMounts) OpenBarrier(string) Barrier { return nil }
 func (NoMounts) Journal(string) Journal     { return nil }
 
 func (NoMounts) RoundTrip(string, time.Duration) time.Duration { return 0 }
-func (NoMounts) IdleCPU() time.Duration                        { return 0 }
 
 // Mount returns a mount whose syncs are watched.
 func (w *Watch) Mount(dir string) Mount {

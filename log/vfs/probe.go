@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"fmt"
 	"os"
 	"time"
 )
@@ -34,20 +33,3 @@ func (OS) RoundTrip(name string, enough time.Duration) (quickest time.Duration) 
 func (f *Faulty) RoundTrip(name string, enough time.Duration) time.Duration {
 	return f.fs.RoundTrip(name, enough)
 }
-
-// IdleCPU includes the time of processes with a low priority, and waits for I/O.
-func (OS) IdleCPU() time.Duration {
-	const tick = 10 * time.Millisecond
-	var user, nice, system, idle, ioWait time.Duration
-	stat, err := os.ReadFile("/proc/stat")
-	if err == nil {
-		_, err = fmt.Sscanf(string(stat), "cpu %d %d %d %d %d", &user, &nice, &system, &idle, &ioWait)
-	}
-	if err != nil {
-		return 0
-	}
-	return (nice + idle + ioWait) * tick
-}
-
-// IdleCPU bypasses the rules.
-func (f *Faulty) IdleCPU() time.Duration { return f.fs.IdleCPU() }
