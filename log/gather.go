@@ -10,6 +10,9 @@ import (
 const (
 	// After a flush, the next one waits for as long as gatherFlushes take, and at most longestGather.
 	gatherFlushes, longestGather = 3, 100 * time.Millisecond
+	// It stops waiting when no append has come for this fraction of a flush's time. Not every producer that it expects
+	// will come, because some still wait for another replica's flush.
+	silencesPerFlush = 8
 	// A flush has gathered enough with gatherBytes, plus gatherBytesPerLog for each log of the last one.
 	gatherBytes, gatherBytesPerLog = 1 << 20, 64 << 10
 	// After gatherTries flushes in a row that have not held the producers up, none waits for gatherPause.
@@ -34,8 +37,8 @@ func (s *sharedAmount) swap(a amount) amount {
 // requests in flight split into groups that take turns, and each group pays for a sync of the same files.
 //
 // It expects as many batches or bytes as the last flush has acknowledged, besides those that arrived during it. It
-// gives up when appends pause for as long as a flush takes. The commitWindow does the same for small appends on a
-// quick disk, where timers are too coarse. Times are on the flusher's clock.
+// gives up when appends pause. The commitWindow does the same for small appends on a quick disk, where timers are too
+// coarse. Times are on the flusher's clock.
 type gatherer struct {
 	unflushed sharedAmount  // appended since the last group commit began
 	arrived   sharedAmount  // the same, just before the last acknowledgements
@@ -101,8 +104,9 @@ func (g *gatherer) wait(now time.Duration) time.Duration {
 	if bytes := g.unflushed.bytes.Load(); bytes != g.seenBytes {
 		g.seenBytes, g.seenGrowth = bytes, now
 	}
-	end := min(g.seenGrowth+g.flushTime, g.lastFlush+min(gatherFlushes*g.flushTime, longestGather))
-	return min(max(end-now, 0), max(g.flushTime/4, timerSlack))
+	silence := g.flushTime / silencesPerFlush
+	end := min(g.seenGrowth+silence, g.lastFlush+min(gatherFlushes*g.flushTime, longestGather))
+	return min(max(end-now, 0), max(silence/4, timerSlack))
 }
 
 // awaitGathered returns when the gatherer lets the next group commit begin. The caller holds flusher.commitLock.

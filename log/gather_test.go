@@ -39,7 +39,7 @@ func TestGatheringEnds(t *testing.T) {
 		want      time.Duration
 	}{
 		"at once when the producers are back": {func(time.Duration) int64 { return 600_000 }, 0},
-		"when appends pause":                  {func(time.Duration) int64 { return 100_000 }, flush},
+		"when appends pause":                  {func(time.Duration) int64 { return 100_000 }, flush / silencesPerFlush},
 		"although appends trickle":            {time.Duration.Microseconds, gatherFlushes * flush},
 	} {
 		g, now := &gatherer{flushTime: flush}, time.Duration(0)
