@@ -10,8 +10,8 @@ import (
 const (
 	// After a flush, the next one waits for as long as gatherFlushes take, and at most longestGather.
 	gatherFlushes, longestGather = 3, 100 * time.Millisecond
-	// It stops waiting when no append has come for this fraction of a flush's time. Not every producer that it expects
-	// will come, because some still wait for another replica's flush.
+	// Once appends have resumed, it stops waiting when they pause for this fraction of a flush's time. Not every
+	// producer that it expects will come, because some still wait for another replica's flush.
 	silencesPerFlush = 8
 	// A flush has gathered enough with gatherBytes, plus gatherBytesPerLog for each log of the last one.
 	gatherBytes, gatherBytesPerLog = 1 << 20, 64 << 10
@@ -104,9 +104,12 @@ func (g *gatherer) wait(now time.Duration) time.Duration {
 	if bytes := g.unflushed.bytes.Load(); bytes != g.seenBytes {
 		g.seenBytes, g.seenGrowth = bytes, now
 	}
-	silence := g.flushTime / silencesPerFlush
+	silence := g.flushTime // the first producer needs a round trip to come back
+	if g.seenGrowth != g.lastFlush {
+		silence /= silencesPerFlush
+	}
 	end := min(g.seenGrowth+silence, g.lastFlush+min(gatherFlushes*g.flushTime, longestGather))
-	return min(max(end-now, 0), max(silence/4, timerSlack))
+	return min(max(end-now, 0), max(g.flushTime/silencesPerFlush/4, timerSlack))
 }
 
 // awaitGathered returns when the gatherer lets the next group commit begin. The caller holds flusher.commitLock.

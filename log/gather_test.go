@@ -39,8 +39,12 @@ func TestGatheringEnds(t *testing.T) {
 		want      time.Duration
 	}{
 		"at once when the producers are back": {func(time.Duration) int64 { return 600_000 }, 0},
-		"when appends pause":                  {func(time.Duration) int64 { return 100_000 }, flush / silencesPerFlush},
-		"although appends trickle":            {time.Duration.Microseconds, gatherFlushes * flush},
+		"when appends pause":                  {func(time.Duration) int64 { return 100_000 }, flush},
+		"when some producers stay away": {
+			func(since time.Duration) int64 { return 100_000 + min(since, 3*time.Millisecond).Microseconds() },
+			3*time.Millisecond + flush/silencesPerFlush,
+		},
+		"although appends trickle": {time.Duration.Microseconds, gatherFlushes * flush},
 	} {
 		g, now := &gatherer{flushTime: flush}, time.Duration(0)
 		g.arrived.swap(amount{1, 100_000})
