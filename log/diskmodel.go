@@ -81,7 +81,7 @@ type diskModel struct {
 	leastRate     float64       // below which the redo log is better, whatever the bandwidth
 	redoHold      time.Duration // the redo log is used for at least this long
 	scarceHold    time.Duration // and is tried again after this long
-	lostPassBytes int64         // commitBytes when bypassing it last lost a trial
+	lostPassBytes int64         // passBytes when redoHold was last set
 }
 
 // loadSample adds up the disk's work since a time.
