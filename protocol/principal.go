@@ -4,6 +4,8 @@ package protocol
 type Principal struct {
 	Type string // "User"
 	Name string
+	// Groups are those that the token of its login names. The metadata may list the user in further groups.
+	Groups Groups `json:",omitempty"`
 }
 
 // Anonymous is the principal of a connection without authentication, as in Kafka.

@@ -13,7 +13,7 @@ package record
 //	   partition; and the schema registry: they would neither protect its topic nor check records
 //	8  the trash, and what protects the last copy of a record in the object store; FORMAT.md lists it
 //	9  the mark of a broker that has stepped aside
-//	10 the defaults that are safer than Kafka's, where all nodes must agree on them; FORMAT.md lists them
+//	10 the defaults that are safer than Kafka's, where all nodes must agree on them, and teams; FORMAT.md lists them
 const Feature = "ottla.metadata"
 
 // Transactions is Kafka's feature of transactions. Producers go by its level: with 2 partitions are added as they are written to, and each transaction has an epoch of its own (KIP-890).
@@ -180,3 +180,6 @@ const LevelOfRESTKeys int16 = 9
 // LevelOfSafeDefaults is the level of Feature from which a cluster applies the defaults that all nodes must agree on,
 // and writes the formats that they need.
 const LevelOfSafeDefaults int16 = 10
+
+// LevelOfTeams is the level of Feature from which a cluster has teams, groups of users and rules for topics.
+const LevelOfTeams int16 = 10

@@ -27,7 +27,8 @@ func (s *sessions) add(login Login, now time.Time) string {
 	if s.byHash == nil {
 		s.byHash = map[[sha256.Size]byte]Login{}
 	}
-	s.makeRoom(maxSessionsPerUser, now, func(l Login) bool { return l.Principal == login.Principal })
+	user := login.Principal.WithoutGroups()
+	s.makeRoom(maxSessionsPerUser, now, func(l Login) bool { return l.Principal.WithoutGroups() == user })
 	s.makeRoom(maxSessions, now, func(Login) bool { return true })
 	cookie := rand.Text()
 	s.byHash[sha256.Sum256([]byte(cookie))] = login

@@ -11,6 +11,7 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
+	"ottla/controller/record"
 	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
 	"ottla/internal/feature"
@@ -30,6 +31,7 @@ func (n *Node) openLogins(ctx context.Context, listeners []sasl.Options) error {
 	var servers sasl.Servers
 	for _, l := range listeners {
 		l.Credentials, l.Throttle, l.Metrics = credentials, throttle, metrics
+		l.UsesGroups = n.usesGroups
 		l.OnFailure = func(f *sasl.Failure) {
 			if f.Listener == "http" && f.Cause == marker.UnknownUser && credentials.current() == nil {
 				return // there are no SCRAM users to check against yet, and the response asks the client to retry
@@ -46,6 +48,12 @@ func (n *Node) openLogins(ctx context.Context, listeners []sasl.Options) error {
 	n.security.logins = servers
 	n.host.OnClose(feature.Closing(servers.Close))
 	return nil
+}
+
+// usesGroups reports whether a principal may have the groups of its token, which nodes of 1.0 cannot receive.
+func (n *Node) usesGroups() bool {
+	img := n.gate.image()
+	return img != nil && img.MetadataLevel() >= record.LevelOfTeams
 }
 
 // imageCredentials is sasl.Credentials over the cluster's metadata.

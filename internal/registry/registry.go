@@ -104,17 +104,21 @@ func (r *Registry) as(ctx context.Context, from caller, req api.Request) (api.Re
 
 // caller is who has sent a request. It travels to the coordinator as JSON.
 type caller struct {
-	Node     bool           `json:"node,omitempty"` // a broker itself, which needs no permission
-	Type     string         `json:"type,omitempty"`
-	Name     []byte         `json:"name,omitempty"` // bytes, because JSON would alter a name that is not UTF-8
-	Address  netip.AddrPort `json:"address,omitzero"`
-	Listener string         `json:"listener,omitempty"`
+	Node     bool            `json:"node,omitempty"` // a broker itself, which needs no permission
+	Type     string          `json:"type,omitempty"`
+	Name     []byte          `json:"name,omitempty"` // bytes, because JSON would alter a name that is not UTF-8
+	Address  netip.AddrPort  `json:"address,omitzero"`
+	Listener string          `json:"listener,omitempty"`
+	Groups   protocol.Groups `json:"groups,omitempty"`
 	// Restoring is rest.Environment.Restoring.
 	Restoring bool `json:"restoring,omitempty"`
 }
 
 func callerOf(c audit.Client) caller {
-	return caller{Type: c.Principal.Type, Name: []byte(c.Principal.Name), Address: c.Address, Listener: c.Listener}
+	return caller{
+		Type: c.Principal.Type, Name: []byte(c.Principal.Name), Groups: c.Principal.Groups,
+		Address: c.Address, Listener: c.Listener,
+	}
 }
 
 // request is a request whose route is known.
@@ -132,7 +136,7 @@ type access struct {
 }
 
 func (r *Registry) accessOf(req request) *access {
-	principal := protocol.Principal{Type: req.from.Type, Name: string(req.from.Name)}
+	principal := protocol.Principal{Type: req.from.Type, Name: string(req.from.Name), Groups: req.from.Groups}
 	return &access{&r.o, req, audit.Client{Principal: principal, Address: req.from.Address, Listener: req.from.Listener}}
 }
 

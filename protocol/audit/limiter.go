@@ -47,7 +47,7 @@ type limiter struct {
 
 // admit reports whether an event of c may be logged, and counts it if not. It must fit each of the shares too.
 func (l *limiter) admit(c Client, shares ...share) bool {
-	from, now := source{c.Principal, c.Address.Addr()}, time.Now()
+	from, now := source{c.Principal.WithoutGroups(), c.Address.Addr()}, time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !now.Before(l.windowEnd) {

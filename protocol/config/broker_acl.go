@@ -9,6 +9,9 @@ const (
 	MaxACLs         = "ottla.acls.max"
 )
 
+// GroupsClaim is the broker config that names the claim of a token with the user's groups.
+const GroupsClaim = "ottla.oauth.groups.claim"
+
 // StandardAuthorizer is the value of AuthorizerClass that turns ACLs on.
 const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
@@ -19,4 +22,10 @@ var aclRows = []row{
 			"and a class with rules of its own stops the start."},
 	{MaxACLs, Int, "100000", ClusterWide, applied, atLeast(0),
 		"Maximum number of ACLs in the cluster. A request that would create more fails as a whole."},
+	{GroupsClaim, String, "groups", ReadOnly, applied, nil,
+		"Claim of a token that lists the user's groups, for principals such as Group:payments. Dots lead into " +
+			"nested claims, as in realm_access.roles. Empty ignores the groups of tokens."},
+	{TopicRules, String, "", ClusterWide, applied, checkRules,
+		"Rules for new and changed topics, separated by semicolons, such as replicas>=3;retention.ms<=604800000. " +
+			"A request that breaks one gets POLICY_VIOLATION."},
 }

@@ -18,6 +18,12 @@ var consoleRows = []row{
 		"A bearer token for the registry at ottla.console.registry.url."},
 	{"ottla.console.registry.ca.location", String, null, ReadOnly, applied, nil,
 		"A PEM file with the certificate authorities to trust for ottla.console.registry.url, instead of the system's."},
+	{"ottla.console.oidc.issuer", String, "", ReadOnly, applied, nil,
+		"The issuer URL of an OpenID Connect provider, with which people log in to the console."},
+	{"ottla.console.oidc.client.id", String, "", ReadOnly, applied, nil,
+		"The console's client id at that provider."},
+	{"ottla.console.oidc.client.secret", Password, null, ReadOnly, applied, nil,
+		"The console's secret at that provider. A public client has none."},
 	{"ottla.console.session.ms", Long, "28800000", ReadOnly, applied, atLeast(1000),
 		"How long a login to the console lasts. Milliseconds."},
 }

@@ -63,6 +63,10 @@ var securityRows = []row{
 	{"ottla.ssl.key.location", String, null, ReadOnly, applied, nil,
 		"PEM file with the private key, if ssl.keystore.location has only the certificates. It is reloaded when it " +
 			"changes."},
+	{"ottla.proxy.protocol.peers", List, "", ReadOnly, applied, nil,
+		"IP addresses or CIDR ranges of load balancers that begin each connection with a PROXY header of version 1 " +
+			"or 2. Limits, ACLs and the audit log then use the client's address in it. With the prefix " +
+			"listener.name.NAME. it applies to one listener."},
 	{"ottla.http.security", String, "auto", ReadOnly, applied, oneOf("auto", "on", "off"),
 		"Whether HTTP routes other than /healthz and /readyz need HTTPS and a login. With 'auto' they do if the " +
 			"node has TLS, SASL or an authorizer and the HTTP address is not a loopback address. On " +

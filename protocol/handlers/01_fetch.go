@@ -249,7 +249,8 @@ func (f *fetchCall) check() error {
 func (f *fetchCall) enterSession() error {
 	f.img = f.h.Controller.Image()
 	f.resolver.img = f.img
-	err := f.h.Sessions.Begin(f.c.Conn.Principal(), &f.session, &f.scanner, &f.resolver, f.c.Received)
+	user := f.c.Conn.Principal().WithoutGroups()
+	err := f.h.Sessions.Begin(user, &f.session, &f.scanner, &f.resolver, f.c.Received)
 	f.resolver.img = nil
 	if err != nil {
 		return err

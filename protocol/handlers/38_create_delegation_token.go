@@ -28,7 +28,8 @@ func createDelegationToken(r *request, req *kmsg.CreateDelegationTokenRequest) k
 	switch {
 	case !r.mayUseTokens():
 		return fail(kerr.DelegationTokenRequestNotAllowed)
-	case owner != requester && !r.may(protocol.OpCreateTokens, protocol.ResourceUser, owner.String()):
+	case owner.WithoutGroups() != requester.WithoutGroups() &&
+		!r.may(protocol.OpCreateTokens, protocol.ResourceUser, owner.String()):
 		return fail(kerr.DelegationTokenAuthorizationFailed)
 	}
 	return submit(r, int32(defaultTimeout.Milliseconds()), req,

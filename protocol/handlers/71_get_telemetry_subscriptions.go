@@ -51,7 +51,7 @@ func getTelemetrySubscriptions(r *request, req *kmsg.GetTelemetrySubscriptionsRe
 }
 
 func (r *request) telemetryClient() telemetry.Client {
-	c := telemetry.Client{Principal: r.principal(), ID: r.call.ClientID}
+	c := telemetry.Client{Principal: r.principal().WithoutGroups(), ID: r.call.ClientID}
 	c.Software, c.Version = r.call.Conn.Software()
 	c.Address = remoteAddrPort(r.call.Conn)
 	return c

@@ -49,7 +49,7 @@ func (r *request) newShareRequest(group, member *string, epoch int32) (*sharefet
 		return nil, kerr.InvalidRequest
 	}
 	return &sharefetch.Request{
-		Group: *group, Member: *member, Epoch: epoch, Principal: r.principal(),
+		Group: *group, Member: *member, Epoch: epoch, Principal: r.principal().WithoutGroups(),
 		Disconnected: r.call.Conn.Disconnected(), Check: r.partitionChecker(protocol.OpRead), Hold: r.call.Hold,
 	}, nil
 }

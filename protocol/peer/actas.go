@@ -19,6 +19,7 @@ const ActAsVersion = 1
 //	principal name  string
 //	address         string  IP:PORT
 //	catch up        1
+//	groups          string  only if the principal has any
 //
 // and the reply is an error; see AppendActAsReply.
 type ActAs struct {
@@ -40,10 +41,29 @@ func (a *ActAs) Append(b []byte) ([]byte, error) {
 	b = appendString(b, a.Principal.Type, maxPrincipal)
 	b = appendString(b, a.Principal.Name, maxPrincipal)
 	b = appendString(b, a.Address.String(), maxAddress)
+	var catchUp byte
 	if a.CatchUp {
-		return append(b, 1), nil
+		catchUp = 1
 	}
-	return append(b, 0), nil
+	return appendGroups(append(b, catchUp), a.Principal.Groups), nil
+}
+
+// appendGroups ends a body with a principal's groups. No principal has any while a node cannot read them.
+func appendGroups(b []byte, groups protocol.Groups) []byte {
+	if groups == "" {
+		return b
+	}
+	return appendString(b, string(groups), protocol.MaxGroupsBytes)
+}
+
+// groups reads what appendGroups has written.
+func (c *cursor) groups() protocol.Groups {
+	if len(c.b) == 0 {
+		return ""
+	}
+	groups := protocol.Groups(c.string(protocol.MaxGroupsBytes))
+	c.bad = c.bad || groups == ""
+	return groups
 }
 
 // ParseActAs reads the body of a call. Its error wraps ErrMalformed.
@@ -52,6 +72,7 @@ func ParseActAs(body []byte) (ActAs, error) {
 	a := ActAs{Principal: protocol.Principal{Type: c.string(maxPrincipal), Name: c.string(maxPrincipal)}}
 	address, err := netip.ParseAddrPort(c.string(maxAddress))
 	a.Address, a.CatchUp = address, c.uint8() != 0
+	a.Principal.Groups = c.groups()
 	c.bad = c.bad || err != nil
 	return a, c.end("request to act as a user")
 }

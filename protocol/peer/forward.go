@@ -22,6 +22,7 @@ const (
 //	   version          2
 //	   time left        4  milliseconds from when it comes; no clock is compared with another
 //	   body             4 size, bytes: as the client would have sent it in that version
+//	   groups           string, only if the principal has any
 //
 // Authorisation was the node's that the client asked: it is a node's word that the principal is that, and may do it.
 type Forward struct {
@@ -41,7 +42,7 @@ func (f *Forward) Append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(f.Version))
 	b = binary.BigEndian.AppendUint32(b, uint32(min(max(f.TimeLeft.Milliseconds(), 0), math.MaxInt32)))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(f.Body)))
-	return append(b, f.Body...)
+	return appendGroups(append(b, f.Body...), f.Principal.Groups)
 }
 
 // ParseForward reads the body of a call. ErrMalformed.
@@ -52,6 +53,7 @@ func ParseForward(body []byte) (f Forward, err error) {
 	f.Key, f.Version = int16(c.uint16()), int16(c.uint16())
 	f.TimeLeft = time.Duration(c.uint32()&math.MaxInt32) * time.Millisecond
 	f.Body = c.bytes()
+	f.Principal.Groups = c.groups()
 	return f, c.end("forwarded request")
 }
 

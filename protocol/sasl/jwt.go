@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"ottla/protocol/config"
 )
 
 const (
@@ -41,7 +43,9 @@ type tokenValidator struct {
 	audiences []string // empty: not checked
 	issuer    string   // "": not checked
 	userClaim string
-	skew      time.Duration
+	// groupsClaim returns the claim that lists the user's groups, or "".
+	groupsClaim func() string
+	skew        time.Duration
 
 	scopeClaim     string
 	requiredScopes []string
@@ -59,6 +63,13 @@ func newTokenValidator(set *settings, module map[string]string) (*tokenValidator
 	}
 	v := &tokenValidator{
 		audiences: set.list(oauthPrefix + "expected.audience"), issuer: set.text(oauthPrefix + "expected.issuer"),
+	}
+	claim, usesGroups := set.text(config.GroupsClaim), set.UsesGroups
+	v.groupsClaim = func() string {
+		if usesGroups != nil && !usesGroups() {
+			return ""
+		}
+		return claim
 	}
 	if handler == unsecuredHandler {
 		v.allowUnsigned(set, module)
@@ -150,6 +161,9 @@ func (v *tokenValidator) validate(token string, wait Wait) (*Identity, error) {
 	}
 	if f != nil {
 		return nil, f
+	}
+	if id.Principal.Groups, err = ClaimedGroups(c, v.groupsClaim()); err != nil {
+		return nil, failure(InvalidCredentials, user, "the token's groups cannot be used: %v", err)
 	}
 	return id, nil
 }

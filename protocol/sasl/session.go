@@ -155,7 +155,7 @@ func (s *Session) Authenticate(message []byte, wait Wait) (Step, error) {
 		return Step{}, s.fail(wait, err)
 	case id == nil:
 		return Step{Answer: answer}, nil
-	case s.identity != nil && id.Principal != s.identity.Principal:
+	case s.identity != nil && id.Principal.WithoutGroups() != s.identity.Principal.WithoutGroups():
 		was, is := s.identity.Principal, id.Principal
 		return Step{}, s.fail(wait,
 			failure(InvalidCredentials, is.Name, "re-authentication on a connection of %q", shorten(was.String())).

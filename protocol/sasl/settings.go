@@ -60,6 +60,10 @@ type Options struct {
 	OnFailure func(*Failure)
 	Metrics   *Metrics
 	Logger    *slog.Logger
+
+	// UsesGroups reports whether all nodes know the groups of a principal. Until then a token's groups are ignored.
+	// With nil they do.
+	UsesGroups func() bool
 }
 
 // settings reads the settings of one mechanism on one listener and collects their errors.

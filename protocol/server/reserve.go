@@ -51,10 +51,10 @@ func (c *Conn) checkReserve(call *Call) error {
 // fills reports whether the connection's application has a quarter of the sample. Many applications keep their
 // library's client id, so the address must have its part too.
 func (c *Conn) fills(clientID string, sample []*Conn) bool {
-	user, family := c.Principal(), fair.Family(clientID)
+	user, family := c.Principal().WithoutGroups(), fair.Family(clientID)
 	related, atAddress := 0, 0
 	for _, other := range sample {
-		if other != c && other.Principal() == user && fair.Family(other.lastClientID()) == family {
+		if other != c && other.Principal().WithoutGroups() == user && fair.Family(other.lastClientID()) == family {
 			related++
 			if other.IP() == c.IP() {
 				atAddress++
