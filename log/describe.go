@@ -66,6 +66,22 @@ func (d *directory) describeLogs(load bool) (all []LogInfo) {
 	return all
 }
 
+// SizesOf returns the bytes of each log whose topic is wanted. It loads those logs, and no others.
+func (s *Store) SizesOf(wanted func(protocol.TopicID) bool) map[protocol.TopicIDPartition]int64 {
+	sizes := map[protocol.TopicIDPartition]int64{}
+	for _, d := range s.dirs {
+		d.mu.Lock()
+		logs := slices.Collect(maps.Values(d.logs))
+		d.mu.Unlock()
+		for _, l := range logs {
+			if id := l.TopicID(); d.err() == nil && wanted(id) {
+				sizes[protocol.TopicIDPartition{ID: id, Partition: l.TopicPartition().Partition}] = l.Size()
+			}
+		}
+	}
+	return sizes
+}
+
 // Paths is Describe without what has to be looked at.
 func (s *Store) Paths() (list []DirectoryInfo) {
 	for _, d := range s.dirs {

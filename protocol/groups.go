@@ -43,6 +43,11 @@ func OneGroup(name string) Groups {
 	return Groups(groupSeparator + name + groupSeparator)
 }
 
+// Append adds a valid name that sorts after all of g's. The result may exceed MaxGroupsBytes.
+func (g Groups) Append(name string) Groups {
+	return Groups(strings.TrimSuffix(string(g), groupSeparator)) + OneGroup(name)
+}
+
 // Has reports whether g has the group of OneGroup. It does not allocate.
 func (g Groups) Has(one Groups) bool { return strings.Contains(string(g), string(one)) }
 
@@ -59,3 +64,6 @@ func ParsePrincipal(text string) Principal {
 
 // WithoutGroups identifies the user, whose groups may differ from one token to the next.
 func (p Principal) WithoutGroups() Principal { return Principal{Type: p.Type, Name: p.Name} }
+
+// BeyondTeam begins the message for an owner of a team whose change needs Alter on the cluster.
+const BeyondTeam = "Not allowed for an owner: "

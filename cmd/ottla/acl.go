@@ -11,9 +11,9 @@ import (
 	"ottla/internal/admin/accessadmin"
 )
 
-const aclArguments = `A PRINCIPAL is a user name, or a principal with its type such as User:CN=billing. User:* is
-everybody. Case matters, and a name is neither a pattern nor a list. No ACL denies anything to
-a principal in super.users.
+const aclArguments = `A PRINCIPAL is a user name, or a principal with its type such as User:CN=billing or Group:sales.
+User:* is everybody. Case matters, and a name is neither a pattern nor a list. No ACL denies
+anything to a principal in super.users.
 
 OPERATIONS is a comma-separated list of read, write, create, delete, alter, describe,
 describe-configs, alter-configs, cluster-action, idempotent-write, create-tokens, describe-tokens
@@ -35,7 +35,7 @@ func newACL() *cobra.Command {
   ottla acl allow bob read topic/orders 'group/billing-*' --host 10.0.0.0/8`)
 	deny := newACLAdd(&to, kmsg.ACLPermissionTypeDeny, "Deny a principal operations, whatever other ACLs allow",
 		"  ottla acl deny bob read topic/salaries")
-	c.AddCommand(newACLList(&to), allow, deny, newACLDelete(&to))
+	c.AddCommand(newACLList(&to), allow, deny, newACLDelete(&to), newACLWho(&to))
 	return c
 }
 
@@ -163,6 +163,31 @@ func newACLDelete(to *connection) *cobra.Command {
 	}
 	c.Flags().StringVar(&host, "host", "*", "the `ADDRESS` or range that the ACLs name")
 	c.Flags().BoolVar(&deny, "deny", false, "delete ACLs that deny, not those that allow")
+	out.flag(c)
+	return c
+}
+
+func newACLWho(to *connection) *cobra.Command {
+	var out output
+	c := &cobra.Command{
+		Use:   "who RESOURCE",
+		Short: "Show who may do what with a resource, and why",
+		Long: `Show who may do what with one resource, through ACLs, groups, teams and super.users. A group's row
+stands for its members. Only the identity provider knows those that get the group from a token.`,
+		Example: "  ottla acl who topic/pay.orders",
+		Args:    cobra.ExactArgs(1),
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
+			rights, err := accessadmin.ListRights(c.Context(), cl, args[0])
+			if err != nil {
+				return err
+			}
+			t := table{columns: []string{"principal", "operations", "through"}}
+			for _, r := range rights {
+				t.rows = append(t.rows, []any{r.Principal, wordList(r.Operations), wordList(r.Through)})
+			}
+			return out.print(c, t)
+		}),
+	}
 	out.flag(c)
 	return c
 }

@@ -25,8 +25,8 @@ func newApply() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "apply",
 		Short: "Make the cluster match a YAML file",
-		Long: `Make the cluster match a YAML file with the sections cluster, topics, queues, users, acls, quotas
-and schemas. "ottla export" writes such a file. The smallest one is:
+		Long: `Make the cluster match a YAML file with the sections cluster, teams, topics, queues, users,
+user-groups, acls, quotas and schemas. "ottla export" writes such a file. The smallest one is:
 
   topics:
     - {name: orders, partitions: 6, configs: {retention.ms: 7d}}
@@ -54,6 +54,8 @@ that can lose records needs --allow-data-loss.`,
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "check the file and print the changes, without making them")
 	c.Flags().BoolVar(&f.check, "check", false, "like --dry-run, but exit with 1 if there is anything to change")
 	c.Flags().BoolVar(&f.Prune, "prune", false, "delete the entries and configs that the file's sections leave out")
+	c.Flags().StringVar(&f.Team, "team", "",
+		"prune inside this `TEAM` (default: the team that you own, or for an administrator all outside the teams)")
 	c.Flags().BoolVar(&f.AllowDataLoss, "allow-data-loss", false,
 		"allow changes that can lose records, such as deleting a topic or shortening its retention")
 	f.out.flag(c)
@@ -100,16 +102,17 @@ func (f *applyFlags) run(c *cobra.Command, cl *kgo.Client, file *apply.File) err
 
 func newExport() *cobra.Command {
 	var to connection
+	var team string
 	c := &cobra.Command{
 		Use:   "export",
 		Short: `Print the cluster's topics, users and settings as a file for "ottla apply"`,
-		Long: `Print the cluster's configs, topics, queues, users, ACLs, quotas and schemas as a file for
+		Long: `Print the cluster's configs, teams, topics, queues, users, ACLs, quotas and schemas as a file for
 "ottla apply". The file has no secrets: it names a variable for each user's password. The command
 fails if you may not see everything.`,
 		Example: "  ottla export > cluster.yaml",
 		Args:    cobra.NoArgs,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
-			text, warnings, err := apply.Export(c.Context(), cl)
+			text, warnings, err := apply.Export(c.Context(), cl, team)
 			if err != nil {
 				return err
 			}
@@ -119,5 +122,6 @@ fails if you may not see everything.`,
 		}),
 	}
 	to.flag(c)
+	c.Flags().StringVar(&team, "team", "", "export only what belongs to this `TEAM`; an owner needs it only with several teams")
 	return c
 }

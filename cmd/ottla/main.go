@@ -74,7 +74,7 @@ name ends in a unit of time, such as retention.ms=7d.`,
 		newTable(), newTxn(), newTrash())
 	addGroup(root, "Operate a cluster", newCluster(), newTop(), newDoctor(), newConfig(), newStorage(),
 		newBackup(), newQuota(), newApply(), newExport())
-	addGroup(root, "Secure a cluster", newSecurity(), newUser(), newACL())
+	addGroup(root, "Secure a cluster", newSecurity(), newUser(), newACL(), newTeam())
 	addGroup(root, "Move from Kafka", newMirror(), newImport())
 	addGroup(root, "Inspect files, without a running node", newLog(), newDump())
 	root.AddCommand(newVersion())

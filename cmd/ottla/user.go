@@ -19,7 +19,8 @@ func newUser() *cobra.Command {
 		Short: "Manage SCRAM users, their passwords, and access keys",
 	}
 	to.flag(c)
-	c.AddCommand(newUserList(&to), newUserCreate(&to), newUserSetPassword(&to), newUserDelete(&to), newUserKey(&to))
+	c.AddCommand(newUserList(&to), newUserCreate(&to), newUserSetPassword(&to), newUserDelete(&to), newUserKey(&to),
+		newUserGroup(&to))
 	return c
 }
 

@@ -5,8 +5,12 @@
 //  2. A matching Deny forbids the operation.
 //  3. A matching Allow permits it. Allowing Read, Write, Delete or Alter also allows Describe, and
 //     allowing AlterConfigs also allows DescribeConfigs. A Deny implies nothing.
-//  4. Otherwise the operation is forbidden, unless allow.everyone.if.no.acl.found is set and no ACL
-//     of any principal has a pattern that matches the resource.
+//  4. The owners of the resource's team may do everything with it.
+//  5. Otherwise the operation is forbidden, unless allow.everyone.if.no.acl.found is set, the resource
+//     has no team, and no ACL of any principal has a pattern that matches it.
+//
+// In each of these, Group:NAME stands for the users whose token names the group, and for those that
+// the metadata lists for it.
 //
 // The ACLs are part of the metadata image. Every decision takes the current image and uses an
 // immutable index of exactly that image's ACLs. So a decision sees all of a change or none of it,
@@ -16,6 +20,7 @@ package authz
 
 import (
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -27,6 +32,7 @@ import (
 type Authorizer struct {
 	images       func() *image.Image
 	superUsers   map[protocol.Principal]bool
+	superGroups  []protocol.Groups
 	allowIfNoACL bool
 
 	current  atomic.Pointer[index]
@@ -39,6 +45,9 @@ func New(s Settings, images func() *image.Image) *Authorizer {
 	a := &Authorizer{images: images, superUsers: map[protocol.Principal]bool{}, allowIfNoACL: s.AllowIfNoACL}
 	for _, p := range s.SuperUsers {
 		a.superUsers[p] = true
+		if p.Type == protocol.GroupType {
+			a.superGroups = append(a.superGroups, protocol.OneGroup(p.Name))
+		}
 	}
 	a.current.Store(&index{})
 	return a
@@ -47,19 +56,32 @@ func New(s Settings, images func() *image.Image) *Authorizer {
 // EnforcesACLs tells an Authorizer from the stand-in of a node without ACLs.
 func (*Authorizer) EnforcesACLs() bool { return true }
 
-// IsSuperUser reports whether p is listed in super.users.
-func (a *Authorizer) IsSuperUser(p protocol.Principal) bool { return a.superUsers[p] }
+// IsSuperUser reports whether super.users lists p, or one of its groups.
+func (a *Authorizer) IsSuperUser(p protocol.Principal) bool { return a.isSuper(a.index(), p) }
+
+// isSuper takes nil for an index that is not known yet.
+func (a *Authorizer) isSuper(x *index, p protocol.Principal) bool {
+	if a.superUsers[p.WithoutGroups()] {
+		return true
+	}
+	if x == nil || len(a.superGroups) == 0 {
+		return false
+	}
+	q := x.query(p, netip.Addr{}, protocol.OpAll)
+	return slices.ContainsFunc(a.superGroups, q.isIn)
+}
 
 // AllowedFrom reports whether p, connected from host, may perform op on a resource.
 func (a *Authorizer) AllowedFrom(p protocol.Principal, host netip.Addr, op protocol.Operation,
 	on protocol.Resource) bool {
-	if x := a.index(); x != nil {
-		q := newQuery(p, host, op)
+	x := a.index()
+	if x != nil {
+		q := x.query(p, host, op)
 		if a.permits(x.evaluate(&q, on)) {
 			return true
 		}
 	}
-	return a.superUsers[p]
+	return a.isSuper(x, p)
 }
 
 // Allowed is AllowedFrom for a caller whose address is unknown. An Allow for certain hosts does not
@@ -72,21 +94,26 @@ func (a *Authorizer) Allowed(p protocol.Principal, op protocol.Operation, on pro
 // allow the operation.
 func (a *Authorizer) AllowedByACL(p protocol.Principal, host netip.Addr, op protocol.Operation,
 	on protocol.Resource) bool {
-	x, q := a.index(), newQuery(p, host, op)
-	return x != nil && x.evaluate(&q, on) == allowed
+	x := a.index()
+	if x == nil {
+		return false
+	}
+	q := x.query(p, host, op)
+	return x.evaluate(&q, on) == allowed
 }
 
 // AllowedOnAny reports whether there can be a resource of the given type on which p may perform op
 // (KIP-679). The resource need not exist.
 func (a *Authorizer) AllowedOnAny(p protocol.Principal, host netip.Addr, op protocol.Operation,
 	of protocol.ResourceType) bool {
-	if x := a.index(); x != nil {
-		q := newQuery(p, host, op)
+	x := a.index()
+	if x != nil {
+		q := x.query(p, host, op)
 		if a.permits(x.evaluateAny(&q, of)) {
 			return true
 		}
 	}
-	return a.superUsers[p]
+	return a.isSuper(x, p)
 }
 
 func (a *Authorizer) permits(v verdict) bool { return v == allowed || v == noACL && a.allowIfNoACL }
@@ -97,13 +124,13 @@ func (a *Authorizer) index() *index {
 	if img == nil || img.Offset() == protocol.NoOffset {
 		return nil
 	}
-	if x := a.current.Load(); x.source == img.ACLs() {
+	if x := a.current.Load(); x.isOf(img) {
 		return x
 	}
 	a.building.Lock()
 	defer a.building.Unlock()
-	x, newest := a.current.Load(), a.images().ACLs() // read again, so that an index never replaces a newer one
-	if x.source != newest {
+	x, newest := a.current.Load(), a.images() // read again, so that an index never replaces a newer one
+	if !x.isOf(newest) {
 		x = newIndex(newest, x)
 		a.current.Store(x)
 	}

@@ -3,7 +3,6 @@ package authz
 import (
 	"fmt"
 	"net/netip"
-	"strings"
 
 	"ottla/controller/image"
 	"ottla/internal/meta/mirror/state"
@@ -42,7 +41,7 @@ func (a *Authorizer) CheckDeadLetters(group, from, to string, copies bool) error
 			return lacks(protocol.OpRead, from)
 		}
 		// A user with AlterConfigs decides whether the topic takes dead letters at all.
-		write := newQuery(owner, otherHost, protocol.OpWrite)
+		write := x.query(owner, otherHost, protocol.OpWrite)
 		if !a.allowedAnywhere(x, owner, protocol.OpWrite, letters) &&
 			(x.evaluate(&write, letters) == denied || !a.allowedAnywhere(x, owner, protocol.OpAlterConfigs, letters)) {
 			return lacks(protocol.OpWrite, to)
@@ -72,10 +71,10 @@ func (a *Authorizer) allowedAnywhere(x *index, p protocol.Principal, op protocol
 		return false
 	}
 	allowedFrom := func(host netip.Addr) bool {
-		q := newQuery(p, host, op)
+		q := x.query(p, host, op)
 		return a.permits(x.evaluate(&q, on))
 	}
-	if a.superUsers[p] || allowedFrom(otherHost) {
+	if a.isSuper(x, p) || allowedFrom(otherHost) {
 		return true
 	}
 	for _, e := range x.entriesOf(on) {
@@ -86,8 +85,16 @@ func (a *Authorizer) allowedAnywhere(x *index, p protocol.Principal, op protocol
 	return false
 }
 
-// entriesOf returns the ACLs whose pattern matches a resource.
-func (x *index) entriesOf(on protocol.Resource) (entries []acl.Entry) {
+// entriesOf is aclsOf with the entries that stand for the owners of the resource's team.
+func (x *index) entriesOf(on protocol.Resource) []acl.Entry {
+	if owners := x.owners[x.teams.Of(on)]; owners != nil {
+		return append(x.aclsOf(on), owners.source...)
+	}
+	return x.aclsOf(on)
+}
+
+// aclsOf returns the ACLs whose pattern matches a resource.
+func (x *index) aclsOf(on protocol.Resource) (entries []acl.Entry) {
 	t := &x.byType[on.Type]
 	matching := []*rules{t.wildcard, t.literal[on.Name]}
 	for _, length := range t.prefixLengths {
@@ -103,16 +110,33 @@ func (x *index) entriesOf(on protocol.Resource) (entries []acl.Entry) {
 	return entries
 }
 
-// usersOf returns those whom the ACLs of some resources name, and "User:*" for all other users.
+// usersOf returns those whom the ACLs and teams of some resources name, the listed members of those groups, and
+// "User:*" for all other users.
 func (x *index) usersOf(resources ...protocol.Resource) []protocol.Principal {
-	users, seen := []protocol.Principal{everyone}, map[string]bool{everyone.String(): true}
+	named := []protocol.Principal{everyone}
 	for _, on := range resources {
 		for _, e := range x.entriesOf(on) {
-			if !seen[e.Principal] {
-				kind, name, _ := strings.Cut(e.Principal, ":")
-				users, seen[e.Principal] = append(users, protocol.Principal{Type: kind, Name: name}), true
+			named = append(named, protocol.ParsePrincipal(e.Principal))
+		}
+	}
+	return x.withMembers(named)
+}
+
+// withMembers returns each principal once, and after a group its listed members.
+func (x *index) withMembers(principals []protocol.Principal) (all []protocol.Principal) {
+	seen := map[protocol.Principal]bool{}
+	add := func(p protocol.Principal) (isNew bool) {
+		if isNew = !seen[p]; isNew {
+			all, seen[p] = append(all, p), true
+		}
+		return isNew
+	}
+	for _, p := range principals {
+		if add(p) && p.Type == protocol.GroupType {
+			for _, member := range x.teams.Members(p.Name) {
+				add(protocol.Principal{Type: everyone.Type, Name: member})
 			}
 		}
 	}
-	return users
+	return all
 }

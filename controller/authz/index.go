@@ -5,15 +5,24 @@ import (
 	"sync"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/team"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 )
 
-// index holds a set of ACLs in the form in which they are evaluated. It is immutable.
+// index holds the ACLs and the teams of an image in the form in which they are evaluated. It is immutable.
 type index struct {
 	source *image.ACLs
 	byType [protocol.ResourceUser + 1]typeIndex
+
+	teams  *team.Directory
+	owners map[*team.Team]*rules
+
+	mentioned     map[mention]bool // see mentions
+	mentionedOnce sync.Once
 }
+
+func (x *index) isOf(img *image.Image) bool { return x.source == img.ACLs() && x.teams == img.Teams() }
 
 // typeIndex holds the ACLs of one resource type.
 type typeIndex struct {
@@ -29,8 +38,12 @@ type typeIndex struct {
 }
 
 // newIndex takes over from previous the rules of the patterns that have not changed.
-func newIndex(acls *image.ACLs, previous *index) *index {
-	x := &index{source: acls}
+func newIndex(img *image.Image, previous *index) *index {
+	acls := img.ACLs()
+	x := &index{source: acls, teams: img.Teams(), owners: previous.owners}
+	if x.teams != previous.teams {
+		x.owners = ownerRules(x.teams)
+	}
 	for i := range x.byType {
 		x.byType[i].literal = make(map[string]*rules, len(previous.byType[i].literal))
 		x.byType[i].prefixed = make(map[string]*rules, len(previous.byType[i].prefixed))
@@ -74,7 +87,7 @@ func (t *typeIndex) listGrants() {
 	for kind, byName := range map[acl.PatternType]map[string]*rules{acl.Literal: t.literal, acl.Prefixed: t.prefixed} {
 		for name, rs := range byName {
 			p := acl.Pattern{Type: kind, Name: name}
-			for _, r := range slices.Concat(rs.everyone, rs.named) {
+			for _, r := range slices.Concat(rs.everyone, rs.groups, rs.named) {
 				if listed := t.granted[r.principal]; !r.deny && (len(listed) == 0 || listed[len(listed)-1] != p) {
 					t.granted[r.principal] = append(listed, p)
 				}
@@ -83,13 +96,17 @@ func (t *typeIndex) listGrants() {
 	}
 }
 
-// evaluate combines the verdicts of all patterns that match the resource.
+// evaluate combines the verdicts of all patterns that match the resource, and that of its team.
 func (x *index) evaluate(q *query, on protocol.Resource) verdict {
 	if on.Type < 0 || int(on.Type) >= len(x.byType) {
 		return denied
 	}
 	t := &x.byType[on.Type]
-	return max(t.wildcard.evaluate(q), t.literal[on.Name].evaluate(q), t.evaluatePrefixes(q, on.Name))
+	v := max(t.wildcard.evaluate(q), t.literal[on.Name].evaluate(q), t.evaluatePrefixes(q, on.Name))
+	if x.teams == nil || v >= allowed {
+		return v
+	}
+	return max(v, x.owners[x.teams.Of(on)].evaluate(q))
 }
 
 func (t *typeIndex) evaluatePrefixes(q *query, name string) verdict {
@@ -115,7 +132,11 @@ func (x *index) evaluateAny(q *query, of protocol.ResourceType) verdict {
 		return wildcard
 	}
 	t.grantedOnce.Do(t.listGrants)
-	for _, principal := range [...]protocol.Principal{q.principal, everyone} {
+	principals := []protocol.Principal{q.principal, everyone}
+	for _, name := range (q.claimed + q.listed).Names() {
+		principals = append(principals, protocol.Principal{Type: protocol.GroupType, Name: name})
+	}
+	for _, principal := range principals {
 		for _, p := range t.granted[principal] {
 			v := t.evaluatePrefixes(q, p.Name)
 			if p.Type == acl.Literal {
@@ -124,6 +145,12 @@ func (x *index) evaluateAny(q *query, of protocol.ResourceType) verdict {
 			if v == allowed {
 				return allowed
 			}
+		}
+	}
+	for owned, owners := range x.owners {
+		inside := protocol.Resource{Type: of, Name: owned.Prefix}
+		if owners.evaluate(q) == allowed && x.teams.Of(inside) != nil && t.evaluatePrefixes(q, inside.Name) != denied {
+			return allowed
 		}
 	}
 	return wildcard

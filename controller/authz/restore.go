@@ -22,7 +22,7 @@ func (a *Authorizer) CheckRestore(name string, then *image.Image, was string, te
 	}
 	past := &index{}
 	if then != nil {
-		past = newIndex(then.ACLs(), past)
+		past = newIndex(then, past)
 	}
 	restored := protocol.Resource{Type: protocol.ResourceTopic, Name: name}
 	original := protocol.Resource{Type: protocol.ResourceTopic, Name: was}
@@ -30,11 +30,11 @@ func (a *Authorizer) CheckRestore(name string, then *image.Image, was string, te
 	var readers []string
 	for _, user := range slices.Concat(x.usersOf(restored), past.usersOf(original)) {
 		gains := func(host netip.Addr) bool {
-			q := newQuery(user, host, protocol.OpRead)
-			couldRead := then != nil && a.permits(past.evaluate(&q, original))
-			return !couldRead && a.permits(x.evaluate(&q, restored))
+			before, now := past.query(user, host, protocol.OpRead), x.query(user, host, protocol.OpRead)
+			couldRead := then != nil && a.permits(past.evaluate(&before, original))
+			return !couldRead && a.permits(x.evaluate(&now, restored))
 		}
-		if !a.superUsers[user] && slices.ContainsFunc(hosts, gains) {
+		if !a.isSuper(x, user) && slices.ContainsFunc(hosts, gains) {
 			readers = append(readers, protocol.Printable(user.String()))
 		}
 	}

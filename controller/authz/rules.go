@@ -2,7 +2,6 @@ package authz
 
 import (
 	"net/netip"
-	"strings"
 
 	"ottla/protocol"
 	"ottla/protocol/acl"
@@ -24,14 +23,25 @@ var everyone = protocol.Principal{Type: "User", Name: acl.Wildcard}
 
 // query is a question without its resource.
 type query struct {
-	principal protocol.Principal
-	host      netip.Addr // not valid if it is unknown
-	operation operations
+	principal       protocol.Principal // without its groups
+	claimed, listed protocol.Groups    // by its token, and by the metadata
+	host            netip.Addr         // not valid if it is unknown
+	operation       operations
 }
 
-func newQuery(p protocol.Principal, host netip.Addr, op protocol.Operation) query {
-	return query{principal: p, host: host.Unmap().WithZone(""), operation: 1 << uint8(op)}
+// query returns the question of a user. A group stands for a member that has no other rights.
+func (x *index) query(p protocol.Principal, host netip.Addr, op protocol.Operation) query {
+	q := query{principal: p.WithoutGroups(), claimed: p.Groups, host: host.Unmap().WithZone(""), operation: 1 << uint8(op)}
+	switch p.Type {
+	case protocol.GroupType:
+		q.claimed = protocol.OneGroup(p.Name)
+	case everyone.Type:
+		q.listed = x.teams.GroupsOf(p.Name)
+	}
+	return q
 }
+
+func (q *query) isIn(group protocol.Groups) bool { return q.claimed.Has(group) || q.listed.Has(group) }
 
 // operations is a set: bit n stands for the operation with the wire code n.
 type operations uint16
@@ -39,6 +49,7 @@ type operations uint16
 // rule is one ACL entry, parsed.
 type rule struct {
 	principal  protocol.Principal
+	group      protocol.Groups // the principal, if that is a group
 	hosts      netip.Prefix
 	anyHost    bool
 	deny       bool
@@ -49,6 +60,7 @@ type rule struct {
 type rules struct {
 	source   []acl.Entry
 	everyone []rule
+	groups   []rule
 	named    []rule
 	// byName holds the rules of named by the principal's name; nil if there are few enough to scan.
 	byName map[string][]rule
@@ -61,13 +73,17 @@ func compile(entries []acl.Entry) *rules {
 	rs := &rules{source: entries, named: make([]rule, 0, len(entries))}
 	for _, e := range entries {
 		r := rule{anyHost: e.Host == acl.Wildcard, deny: e.Permission == acl.Deny, operations: covered(e)}
-		r.principal.Type, r.principal.Name, _ = strings.Cut(e.Principal, ":")
+		r.principal = protocol.ParsePrincipal(e.Principal)
 		if !r.anyHost {
 			r.hosts = acl.HostRange(e.Host)
 		}
-		if r.principal == everyone {
+		switch {
+		case r.principal == everyone:
 			rs.everyone = append(rs.everyone, r)
-		} else {
+		case r.principal.Type == protocol.GroupType:
+			r.group = protocol.OneGroup(r.principal.Name)
+			rs.groups = append(rs.groups, r)
+		default:
 			rs.named = append(rs.named, r)
 		}
 	}
@@ -110,15 +126,19 @@ func (rs *rules) evaluate(q *query) verdict {
 	if rs.byName != nil {
 		named = rs.byName[q.principal.Name]
 	}
-	return max(evaluateFor(named, &q.principal, q), evaluateFor(rs.everyone, &everyone, q))
+	v := max(evaluateFor(named, &q.principal, q), evaluateFor(rs.everyone, &everyone, q))
+	if q.claimed != "" || q.listed != "" {
+		v = max(v, evaluateFor(rs.groups, &q.principal, q))
+	}
+	return v
 }
 
-// evaluateFor evaluates those of the rules that name p.
+// evaluateFor evaluates those of the rules that name p, or one of the query's groups.
 func evaluateFor(list []rule, p *protocol.Principal, q *query) verdict {
 	v := noMatch
 	for i := range list {
 		switch r := &list[i]; {
-		case r.operations&q.operation == 0 || r.principal != *p || !r.appliesFrom(q.host):
+		case r.operations&q.operation == 0 || !r.names(p, q) || !r.appliesFrom(q.host):
 		case r.deny:
 			return denied
 		default:
@@ -126,6 +146,13 @@ func evaluateFor(list []rule, p *protocol.Principal, q *query) verdict {
 		}
 	}
 	return v
+}
+
+func (r *rule) names(p *protocol.Principal, q *query) bool {
+	if r.group != "" {
+		return q.isIn(r.group)
+	}
+	return r.principal.Name == p.Name && r.principal.Type == p.Type
 }
 
 func (r *rule) appliesFrom(host netip.Addr) bool {

@@ -92,6 +92,13 @@ func (d *decision) target(t *image.Topic, n int32, wanted []int32, fixed bool) (
 			"The replication factor must be 1 until every node is upgraded to a version that supports replication.")
 	}
 	if factor != len(wanted) {
+		before := d.view.ShapeOf(t)
+		before.Replicas = factor
+		after := before
+		after.Replicas = len(wanted)
+		if err := d.checkRules(after, &before); err != nil {
+			return nil, err
+		}
 		d.noteFactor(t, factor, len(wanted))
 	}
 	reassign(next, brokerIDs(wanted), false)

@@ -284,7 +284,15 @@ func (d *decision) checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfi
 		if err := d.checkTableMode(r.ResourceName, after); err != nil {
 			return err
 		}
-		return d.checkTiering(r.ResourceName, after)
+		if err := d.checkTiering(r.ResourceName, after); err != nil {
+			return err
+		}
+		return d.checkRulesOfChange(r.ResourceName, func(s *image.TopicShape) { s.Configs = after })
+	}
+	if after[config.TopicRules] != "" {
+		if err := RequireLevel(d.view, record.LevelOfTeams, config.TopicRules); err != nil {
+			return err
+		}
 	}
 	if err := checkBrokerConfigs(r, after); err != nil {
 		return err

@@ -84,6 +84,9 @@ func (d *decision) growTopic(t *kmsg.CreatePartitionsRequestTopic) error {
 	if err != nil {
 		return err
 	}
+	if err := d.checkRulesOfChange(t.Topic, func(s *image.TopicShape) { s.Partitions += added }); err != nil {
+		return err
+	}
 	if err := d.admitPartitions(t.Topic, added); err != nil {
 		return err
 	}

@@ -133,6 +133,10 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 	if factor >= standardFactor && d.needsOwnMinISR(t.Topic) {
 		configs[image.MinISRConfig] = cmp.Or(configs[image.MinISRConfig], "2")
 	}
+	shape := image.TopicShape{Name: t.Topic, Partitions: len(assignments), Replicas: factor, Configs: configs}
+	if err := d.checkRules(shape, nil); err != nil {
+		return err
+	}
 	if err := d.admitPartitions(t.Topic, len(assignments)); err != nil {
 		return err
 	}
@@ -279,10 +283,11 @@ const standardFactor = 3
 
 // chooseFactor is default.replication.factor where an administrator set it; else it is ours to choose, and to raise when nodes join.
 func (d *decision) chooseFactor() (factor int, chosen bool) {
-	if b := d.broker(); b.IsSet("default.replication.factor") {
-		return int(b.Int("default.replication.factor")), false
+	factor = d.view.DefaultFactor(d.broker())
+	if d.broker().IsSet("default.replication.factor") {
+		return factor, false
 	}
-	return max(1, min(standardFactor, len(d.view.Brokers()), d.mostReplicas())), true
+	return min(factor, d.mostReplicas()), true
 }
 
 // mostReplicas is one while a node of the cluster may run a build that cannot follow: that of level 2. Those before it are alone.

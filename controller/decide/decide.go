@@ -9,6 +9,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/meta/team"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -112,6 +113,8 @@ func Decide(env Env, v *image.Image, now time.Time, by protocol.Caller, req kmsg
 			return d.raiseStorageEpoch(r)
 		case trash.Principal:
 			return d.changeTrash(r)
+		case team.EnvelopePrincipal:
+			return d.changeTeams(r)
 		case inheritPrincipal:
 			return d.inherit(r)
 		}
@@ -145,6 +148,7 @@ type decision struct {
 	newPartitions int  // that the records create
 	tables        *int // see tableCount; nil until wanted
 	byMirror      bool // the request is a mirror's, and not a user's
+	teams         teamState
 }
 
 // broker is the configuration that the cluster's brokers share, as far as the deciding node can see.
@@ -155,6 +159,9 @@ func (d *decision) broker() config.Values {
 // outcome ends a decision; a dry run leaves the records out. UNSUPPORTED_VERSION if there are some among them that not every node may be able to read.
 func (d *decision) outcome(reply kmsg.Response, dry bool) (Outcome, error) {
 	if err := d.checkLevel(); err != nil {
+		return Outcome{}, err
+	}
+	if err := d.checkTeamShares(); err != nil {
 		return Outcome{}, err
 	}
 	if dry {

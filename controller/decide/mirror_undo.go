@@ -126,6 +126,5 @@ func matchesTopic(p acl.Pattern, topics []string) bool {
 
 // overlap reports whether two ACLs of one resource type can apply to the same user and resource.
 func overlap(a, b acl.ACL) bool {
-	return (a.Principal == b.Principal || a.Principal == acl.Everyone || b.Principal == acl.Everyone) &&
-		(matchesName(a.Pattern, b.Name) || matchesName(b.Pattern, a.Name))
+	return acl.MayMeet(a.Principal, b.Principal) && (matchesName(a.Pattern, b.Name) || matchesName(b.Pattern, a.Name))
 }

@@ -6,8 +6,8 @@ import (
 	"ottla/protocol"
 )
 
-// admitPartitions counts the new partitions of a topic against ottla.partitions.max and then against the
-// caller's quota. Internal topics may exceed the limit, so that a full cluster still gets its coordinators.
+// admitPartitions counts the new partitions of a topic against ottla.partitions.max, its team's limit and the caller's
+// quota. Internal topics may exceed the limit, so that a full cluster still gets its coordinators.
 func (d *decision) admitPartitions(topic string, count int) error {
 	if d.MetadataFull && !protocol.IsInternal(topic) {
 		return protocol.Errorf(kerr.PolicyViolation,
@@ -16,8 +16,14 @@ func (d *decision) admitPartitions(topic string, count int) error {
 	if err := d.checkPartitionLimit(topic, count); err != nil {
 		return err
 	}
+	if err := d.checkTeamPartitions(topic, count, count); err != nil {
+		return err
+	}
 	if err := d.charge(count); err != nil {
 		return err
+	}
+	if _, ofTeam := d.partitionsOf(topic); ofTeam != nil {
+		ofTeam.live += count
 	}
 	d.newPartitions += count
 	d.purgeForPartitions(int64(d.view.PartitionCount()+d.newPartitions) - d.broker().Int("ottla.partitions.max"))

@@ -65,6 +65,9 @@ func (d *decision) beginTopicRestore(b *topicrestore.Begin) error {
 	if err := d.checkNoQueueAwaits(b); err != nil {
 		return err
 	}
+	if err := d.checkBackupRestoreForTeam(b); err != nil {
+		return err
+	}
 	var later []*image.Topic
 	if b.Merge {
 		later = d.view.LaterInTrash(b.Origin.ID, b.Origin.Time.UnixMilli(), b.Name)

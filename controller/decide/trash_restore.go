@@ -58,6 +58,11 @@ func (d *decision) planRestore(t *image.Topic, name string, c trash.Change) (*to
 	if err := d.checkPartitionLimit(name, len(t.Partitions)); err != nil {
 		return nil, err
 	}
+	shape := d.view.ShapeOf(t)
+	shape.Name = name
+	if err := d.checkRestoreForTeam(shape, t.Trashed.Name, 0); err != nil {
+		return nil, err
+	}
 	r := swapRequest{
 		Displacement: c.Displacement, name: name, formerName: t.Trashed.Name, partitions: len(t.Partitions),
 		mayDisplace: c.MayDisplace,
@@ -119,14 +124,19 @@ func (d *decision) restoreRetention(t *image.Topic, req trash.Request) (warnings
 		d.records = append(d.records, record.Of(&record.Config{
 			ResourceType: int32(config.Topic), ResourceName: t.Name, Name: setting, Value: &value,
 		}))
-		return nil, cmp.Or(d.checkRetention(t.Name, v.Override), d.checkTiering(t.Name, v.Override))
+		before := d.view.ShapeOf(t)
+		before.Name = cmp.Or(req.As, t.Trashed.Name)
+		after := before
+		after.Configs = v.Override
+		return nil, cmp.Or(d.checkRetention(t.Name, v.Override), d.checkTiering(t.Name, v.Override),
+			d.checkRules(after, &before))
 	}
 	retentionMs, age := v.Int(setting), t.Trashed.Age(d.now).Round(time.Second)
 	switch {
 	case retentionMs < 0 || config.UntilFinished(v.Override) || !slices.Contains(v.List("cleanup.policy"), "delete"):
 		return nil, nil
 	case age.Milliseconds() > retentionMs/2 && req.LiftRetention:
-		_, err = d.restoreRetention(t, trash.Request{RetentionMs: new(int64(-1))})
+		_, err = d.restoreRetention(t, trash.Request{As: req.As, RetentionMs: new(int64(-1))})
 		return []string{fmt.Sprintf("retention.ms is -1 instead of %d, so that the restored records do not expire at "+
 			"once. Set it again when they have been read.", retentionMs)}, err
 	case age.Milliseconds() > retentionMs/2:

@@ -68,6 +68,7 @@ func (e *editor) end() (*Image, *Delta) {
 	if e.quotas != nil {
 		e.next.quotas = e.quotas.Table()
 	}
+	e.indexTeams()
 	e.indexTrash()
 	return e.next, e.delta()
 }
@@ -395,7 +396,7 @@ func (e *editor) delta() *Delta {
 		d.Topics = append(d.Topics, TopicChange{Old: e.old.TopicByID(id), New: t})
 	}
 	for r, m := range e.ownedConfigs {
-		if !maps.Equal(m, e.old.Config(r.scope, r.name)) {
+		if !r.isTeamUsage() && !maps.Equal(m, e.old.Config(r.scope, r.name)) {
 			d.Configs = append(d.Configs, ConfigChange{r.scope, r.name})
 		}
 	}

@@ -15,15 +15,14 @@ import (
 const (
 	internalScope config.Scope = 127
 	ownerName                  = "dead.letter.owner"
-	ownerFormat                = "%q %q %q" // the topic, and the principal's type and name
 )
 
 // DeadLetterOwner returns the user with whose rights a share group writes letters to a topic. ok is false
 // if the group was configured without ACLs, or by a build that stored no owner.
 func (i *Image) DeadLetterOwner(group, topic string) (owner protocol.Principal, ok bool) {
 	var stored string
-	_, err := fmt.Sscanf(i.Config(internalScope, group)[ownerName], ownerFormat, &stored, &owner.Type, &owner.Name)
-	return owner, err == nil && stored == topic
+	owner, ok = parseOwner(i.Config(internalScope, group)[ownerName], &stored)
+	return owner, ok && stored == topic
 }
 
 // DeadLetterOwnerRecords returns the records that set the owner, or remove it if topic is empty. There are
@@ -32,7 +31,7 @@ func (i *Image) DeadLetterOwnerRecords(group, topic string, owner protocol.Princ
 	if topic == "" {
 		return i.ownerRecords(group, ownerName, "")
 	}
-	return i.ownerRecords(group, ownerName, fmt.Sprintf(ownerFormat, topic, owner.Type, owner.Name))
+	return i.ownerRecords(group, ownerName, fmt.Sprintf("%q %s", topic, formatOwner(owner)))
 }
 
 // ownerRecords returns the record that sets an internal config of a group, or removes it if value is

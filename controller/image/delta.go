@@ -92,12 +92,12 @@ func Diff(old, next *Image) *Delta {
 		}
 	}
 	for r, m := range next.configs.all() {
-		if !maps.Equal(m, old.Config(r.scope, r.name)) {
+		if !r.isTeamUsage() && !maps.Equal(m, old.Config(r.scope, r.name)) {
 			d.Configs = append(d.Configs, ConfigChange{r.scope, r.name})
 		}
 	}
 	for r := range old.configs.all() {
-		if next.Config(r.scope, r.name) == nil {
+		if !r.isTeamUsage() && next.Config(r.scope, r.name) == nil {
 			d.Configs = append(d.Configs, ConfigChange{r.scope, r.name})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"ottla/controller/record"
 	"ottla/internal/meta/iceberg/state"
+	"ottla/internal/meta/team"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/quota"
@@ -59,6 +60,8 @@ type contents struct {
 	trashByName     table[string, []*Topic] // by Trashed.Name, oldest first
 	trashPartitions int
 	returns         table[protocol.TopicID, returnSummary]
+	teams           *team.Directory
+	teamBytes       map[string]int64 // by team
 
 	// These are the node's, and no part of the state; see secrets.go.
 	sealer            *Sealer

@@ -14,8 +14,7 @@ const pushOwnerName = "push.owner"
 
 // PushOwner returns the user with whose rights a queue reads the records that it pushes.
 func (i *Image) PushOwner(group string) (owner protocol.Principal, ok bool) {
-	_, err := fmt.Sscanf(i.Config(internalScope, group)[pushOwnerName], filterOwnerFormat, &owner.Type, &owner.Name)
-	return owner, err == nil
+	return parseOwner(i.Config(internalScope, group)[pushOwnerName])
 }
 
 // PushOwnerRecords returns the records that set the owner, or remove it if owner is nil. There are none

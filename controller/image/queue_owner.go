@@ -1,8 +1,6 @@
 package image
 
 import (
-	"fmt"
-
 	"ottla/controller/record"
 	"ottla/protocol"
 )
@@ -13,8 +11,7 @@ const queueOwnerName = "queue.owner"
 // QueueOwner returns the user with whose rights a queue lets its topic delete finished records. ok is false if the
 // queue was configured without ACLs, or below record.LevelOfLeases.
 func (i *Image) QueueOwner(group string) (owner protocol.Principal, ok bool) {
-	_, err := fmt.Sscanf(i.Config(internalScope, group)[queueOwnerName], filterOwnerFormat, &owner.Type, &owner.Name)
-	return owner, err == nil
+	return parseOwner(i.Config(internalScope, group)[queueOwnerName])
 }
 
 // QueueOwnerRecords returns the records that set the owner, or remove it if owner is nil. There are none

@@ -11,6 +11,7 @@ import (
 
 	"ottla/controller/record"
 	"ottla/internal/base/marker"
+	"ottla/internal/meta/team"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
 	"ottla/protocol/acl"
@@ -100,8 +101,12 @@ func (i *Image) LastEarlyPurge() (at time.Time, reason string) {
 	return time.Unix(0, ns), reason
 }
 
-// ACLDigest identifies the ACLs that apply to a topic name. It is empty if none does.
+// ACLDigest identifies the team and the ACLs that apply to a topic name. It is empty if there are none.
 func (i *Image) ACLDigest(topic string) string {
+	return teamDigest(i.teams.OfTopic(topic)) + i.digestOfACLs(topic)
+}
+
+func (i *Image) digestOfACLs(topic string) string {
 	patterns := []acl.Pattern{
 		{Resource: protocol.ResourceTopic, Type: acl.Literal, Name: acl.Wildcard},
 		{Resource: protocol.ResourceTopic, Type: acl.Literal, Name: topic},
@@ -145,5 +150,5 @@ func (i *Image) DeletionRecords(t *Topic) []*record.Record {
 	return slices.Concat([]*record.Record{record.Of(&record.TopicDeletion{TopicId: t.ID[:]})},
 		i.TieringActivationRecords(t.Name, 0), i.PointerRecords(t.Name, false), i.forgetLossRecords(t.Name),
 		i.RestoreRecords(t.ID, nil, nil), i.forgetSwapRecords(t.ID), i.PinRecords(t.ID, 0),
-		i.LoweredRecords(t.ID, false))
+		i.LoweredRecords(t.ID, false), i.LastUseRecords(t.ID, team.LastUse{}))
 }

@@ -103,7 +103,7 @@ func TestAnExportOfOneNodeDoesNotWeakenThree(t *testing.T) {
 		one.form()
 		one.createWithDefaults("default")
 		one.createOn(0, "chosen", 1)
-		exported, _, err := apply.Export(t.Context(), one.nodes[0].client(t))
+		exported, _, err := apply.Export(t.Context(), one.nodes[0].client(t), "")
 		if err != nil || strings.Contains(exported, "min.insync") || strings.Count(exported, "replication-factor") != 1 {
 			t.Fatal(err, exported)
 		}

@@ -176,6 +176,8 @@ var Rules = []Rule{
 		"controller/image", "group", "group/share/state", "internal/queue/sqs/api"},
 		"deletes what the coordinators report as finished"},
 	{"internal/meta/drain", []string{"protocol", "protocol/config"}, "parses two settings"},
+	{"internal/meta/team", []string{"protocol", "protocol/acl", "protocol/config"},
+		"teams as values, for the image, the brokers and the tools"},
 	{"internal/meta/trash", []string{"protocol", "internal/meta/topicrestore"},
 		"the requests and the hidden names of the trash"},
 	{"internal/meta/lease", []string{"protocol"}, "the values that share delivery exchanges with the SQS API and push"},
@@ -250,6 +252,9 @@ var Rules = []Rule{
 	{"internal/httpserver", []string{"protocol", "protocol/audit", "protocol/listener/certs", "protocol/sasl",
 		"controller/authz", "log/batch"},
 		"guards the routes that the wiring gives it, and knows no running node"},
+	{"internal/node/teams", []string{"protocol", "protocol/config", "protocol/handlers", "controller/image",
+		"internal/feature", "internal/base/usage"},
+		"a feature that measures what teams use, and tells the controller"},
 	{"internal/node/purger", []string{"log",
 		"protocol", "controller/image", "internal/feature", "internal/meta/report",
 		"internal/meta/drain", "protocol/handlers", "protocol/config"},
@@ -381,7 +386,7 @@ var Fields = []string{
 	"internal/base/marker", "internal/base/metric", "internal/base/nullable", "internal/base/tagged",
 	"internal/base/tableconfig", "internal/base/phrase", "internal/base/remedy", "internal/meta/finding",
 	"internal/meta/private", "internal/meta/trash", "internal/base/fair", "internal/base/jsonfield",
-	"internal/base/charset", "internal/base/jsonbytes", "internal/base/lazy",
+	"internal/base/charset", "internal/base/jsonbytes", "internal/base/lazy", "internal/meta/team",
 }
 
 // Budget is the process's memory budget. Every package may import it: it has no effect without a limit, and the
@@ -413,7 +418,7 @@ var ThirdParty = []Rule{
 		"internal/node", "cmd/...", "integration/...", "protocol/acl", "protocol/sasl", "protocol/sharestatus",
 		"internal/console", "internal/storage/restore", "internal/registry/client",
 		"internal/feature", "internal/queue", "internal/storage", "internal/storage/backup/restorer", "internal/swap",
-		"internal/meta/trash", "internal/meta/private", "internal/rest/...", "internal/meta/fitness",
+		"internal/meta/trash", "internal/meta/private", "internal/rest/...", "internal/meta/fitness", "internal/meta/team",
 		"internal/health", "internal/throwaway#insync.go"},
 		"kmsg's types are how administrative requests travel; the server and the logs' hot paths do without"},
 	{"go.yaml.in/yaml/v3", []string{"internal/admin/apply", "integration/..."}, "the file of ottla apply"},

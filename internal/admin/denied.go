@@ -94,7 +94,7 @@ func (k deniedKind) explain(operations string, names []string) *BrokerError {
 	if k.prefix == "cluster" && slices.Contains(strings.Split(operations, ","), "alter") {
 		text += ", which also lets you change all ACLs and users"
 	}
-	return &BrokerError{k.code, text, &allow}
+	return &BrokerError{Code: k.code, Text: text, Allow: &allow}
 }
 
 // Needs explains err if it is a missing permission on a type of resource (topic, group, txn or cluster):
@@ -122,7 +122,9 @@ func NeedsWrite(err error, topic string) error {
 
 func explainDenial(err error, explained *BrokerError) error {
 	old := explained.Code.Error()
-	if known, ok := errors.AsType[*BrokerError](err); ok && known.Code == explained.Code {
+	if known, ok := errors.AsType[*BrokerError](err); ok && known.isFinal {
+		return err
+	} else if ok && known.Code == explained.Code {
 		old = known.Error()
 	}
 	return &rewordedError{strings.ReplaceAll(err.Error(), old, explained.Error()), errors.Join(explained, err)}

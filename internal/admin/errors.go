@@ -36,6 +36,8 @@ type BrokerError struct {
 	Code  *kerr.Error
 	Text  string
 	Allow *remedy.Remedy // for a missing permission, the ACL that Text suggests
+
+	isFinal bool // Text has a better reason than a missing ACL
 }
 
 func (e *BrokerError) Error() string { return fmt.Sprintf("%s (%s)", e.Text, e.Code.Message) }
@@ -74,6 +76,8 @@ func (n Need) cannot(operation string, err error, message string) error {
 	}
 	switch denial := n.denial(code); {
 	case code == nil || explained:
+	case strings.HasPrefix(message, protocol.BeyondTeam):
+		err = &BrokerError{Code: code, Text: strings.TrimSuffix(message, "."), isFinal: true}
 	case denial != nil && (code != kerr.TopicAuthorizationFailed || !hasOwnReason(message)):
 		err = explainDenial(err, denial)
 	case err == error(code):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -53,7 +54,8 @@ func (c TaggedCall[T]) Send(ctx context.Context, broker kmsg.Requestor, request 
 // Decode returns the answer that a response carries, or the error for a refused or ignored call.
 func (c TaggedCall[T]) Decode(resp *kmsg.DescribeClusterResponse) (answer T, err error) {
 	if code := kerr.ErrorForCode(resp.ErrorCode); code != nil {
-		isDenied := errors.Is(code, kerr.ClusterAuthorizationFailed)
+		isBeyondTeam := resp.ErrorMessage != nil && strings.HasPrefix(*resp.ErrorMessage, protocol.BeyondTeam)
+		isDenied := errors.Is(code, kerr.ClusterAuthorizationFailed) && !isBeyondTeam
 		if row, _ := private.Lookup(c.Tag); isDenied && row.Needs == protocol.OpAlter {
 			return answer, ToAlter.denial(kerr.ClusterAuthorizationFailed)
 		} else if isDenied || resp.ErrorMessage == nil {

@@ -19,6 +19,7 @@ var iconPaths = map[string]string{
 	"mirrors":       "M12 3v18M8 7v10H2zM16 7v10h6z",
 	"configs":       "M4 6h10M18 6h2M14 3.5v5M4 12h2M10 12h10M10 9.5v5M4 18h11M19 18h1M15 15.5v5",
 	"clients":       "M9 3v5M15 3v5M6 8h12v3a6 6 0 01-12 0zM12 17v4",
+	"teams":         "M4 4h7v7H4zM13 4h7v7h-7zM4 13h7v7H4zM16.5 13v7M13 16.5h7",
 	"users":         "M12 3a4 4 0 100 8 4 4 0 000-8M4 21c0-9 16-9 16 0",
 	"acls":          "M12 3l8 3v6c0 5-4 8-8 9-4-1-8-4-8-9V6zM9 12l2 2 4-4",
 	"quotas":        "M5 19a9 9 0 1114 0M12 14l4-5",

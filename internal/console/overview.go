@@ -14,6 +14,7 @@ import (
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
+	"ottla/internal/meta/team"
 )
 
 const (
@@ -97,8 +98,9 @@ type overview struct {
 	Store                    *storageadmin.StoreSummary // nil without an object store
 	Charts                   []chart
 	Ranges                   []tab
-	Denied                   bool        // the user may not describe the cluster
-	FirstSteps               *firstSteps // in place of the totals and charts, if the cluster is unused
+	Denied                   bool          // the user may not describe the cluster
+	OwnTeams                 []team.Status // of such a user
+	FirstSteps               *firstSteps   // in place of the totals and charts, if the cluster is unused
 }
 
 // overviewNode is a row of the overview's table of nodes.
@@ -180,6 +182,11 @@ func showOverview(r *request) error {
 	o.countPartitions(topics) // after the reports, which find the brokers that do not answer
 	o.addNodes(reports.Nodes, cluster, topics)
 	o.Nodes = sorted(r, o.Nodes, overviewColumns())
+	if o.Denied {
+		if o.OwnTeams, err = r.ownTeams(); err != nil {
+			return err
+		}
+	}
 	if o.unused(reports.History) && !r.outage().Stale() {
 		if o.FirstSteps, err = r.firstSteps(topics); err != nil {
 			return err

@@ -69,7 +69,7 @@ func routes() []route {
 		overviewRoutes(),
 		groupRoutes(), queueRoutes(), transactionRoutes(),
 		nodeRoutes(), reassignmentRoutes(), mirrorRoutes(), storageRoutes(), brokerConfigRoutes(), clientRoutes(),
-		userRoutes(), aclRoutes(), quotaRoutes(),
+		teamRoutes(), userRoutes(), aclRoutes(), quotaRoutes(),
 		topicRoutes(), trashRoutes(),
 		schemaRoutes(),
 	)
@@ -91,7 +91,8 @@ var navigation = []navLink{
 	{"", "mirrors", "Mirrors", mirrorsPath},
 	{"", "configs", "Broker configs", "/console/configs"},
 	{"", "clients", "Clients", "/console/clients"},
-	{"Access", "users", "Users", "/console/users"},
+	{"Access", "teams", "Teams", teamsPath},
+	{"", "users", "Users", "/console/users"},
 	{"", "acls", "ACLs", "/console/acls"},
 	{"", "quotas", "Quotas", "/console/quotas"},
 }

@@ -67,6 +67,9 @@ func (r *Router) Admit(img *image.Image, topic *image.Topic, repair bool) (Topic
 	if err := checkSuperseded(r.Storage, img, topic.Name); err != nil {
 		return Topic{}, err
 	}
+	if err := img.CheckTeamHasSpace(img.Teams().OfTopic(topic.Name)); err != nil {
+		return Topic{}, err
+	}
 	t := Topic{Topic: topic, img: img, overrides: img.Config(config.Topic, topic.Name)}
 	t.checked = r.NewCheck != nil && config.ChecksSchemas(t.overrides)
 	switch {

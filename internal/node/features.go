@@ -10,6 +10,7 @@ import (
 	"ottla/internal/ingest"
 	"ottla/internal/mirror"
 	"ottla/internal/node/purger"
+	"ottla/internal/node/teams"
 	"ottla/internal/node/vitals"
 	"ottla/internal/queue"
 	"ottla/internal/registry"
@@ -82,6 +83,7 @@ func (n *Node) openBroker() error {
 	n.addFeature(n.registry.Open())
 	n.addFeature(n.rest.Open(cluster.Seeds, cluster.dialAs))
 	n.addFeature(purger.Open(n.host, n.transactions.Local.AwaitedInTrash))
+	n.addFeature(teams.Open(n.host))
 	n.openIngest()
 	n.openVitals()
 	return nil

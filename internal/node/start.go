@@ -230,12 +230,16 @@ func (n *Node) openComponents(context.Context) error {
 // openHandlers admits other nodes.
 func (n *Node) openHandlers(context.Context) error {
 	v, peers := n.configs.values(), n.member.Peers
+	var owners handlers.Owners
+	if n.host.Authorizer != nil {
+		owners = n.host.Authorizer
+	}
 	o := handlers.Options{
 		Broker: n.id, Roles: n.roles, Controller: n.metadata, Authorizer: n.attachAuthorizer(), Audit: n.host.Audit,
 		Settings: n.configs.values, Purgatory: purgatory.New(), Logger: n.Logger,
 		Listeners: n.handlerListeners(), ControllerListeners: n.addresses.Controllers, Logins: n.security.logins,
 		Concealed: n.references.Written, CheckStores: n.checkKeyStores, AcceptStores: n.security.keys.Accept,
-		WithoutIgnoredStores: n.security.keys.WithoutIgnored,
+		WithoutIgnoredStores: n.security.keys.WithoutIgnored, Owners: owners,
 
 		LogDirs: &logDirs{store: n.store, replicas: n.replicas, loads: n.member.Loads, cordoned: n.configs.cordoned},
 		Nodes:   new(n.gate.nodes),

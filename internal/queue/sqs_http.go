@@ -55,12 +55,10 @@ func (q *Queues) admitSQSClients(context.Context) error {
 				decide.RequireLevel(q.Image(), record.LevelOfLeases, "The SQS API"))
 		},
 		Allowed: q.allowed, Usage: q.Usage,
-		UseQuota: func(user audit.Client, kind quota.Kind, bytes int) time.Duration {
-			table := q.Image().Quotas()
-			if !table.Any(kind) {
-				return 0
-			}
-			return q.quotas.Use(table, kind, user.Principal.Name, user.ClientID, float64(bytes), time.Now())
+		UseQuota: func(user audit.Client, kind quota.Kind, topic string, bytes int) time.Duration {
+			img := q.Image()
+			return max(q.Handlers().CountForTeam(img, user, kind, topic, int64(bytes)),
+				q.quotas.Use(img.Quotas(), kind, user.Principal.Name, user.ClientID, float64(bytes), time.Now()))
 		},
 		MaxBytes: q.Budgets.Memory.Requests / 2,
 		Audit:    q.Audit, Logger: q.Logger, Metrics: sqs.NewMetrics(q.Metrics),

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"ottla/internal/meta/team"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/rest"
 	"ottla/internal/registry/store"
@@ -22,8 +23,16 @@ const (
 func (r *Registry) environment(req request) rest.Environment {
 	return rest.Environment{
 		ClusterID: r.o.ClusterID, Version: r.o.Version, Restoring: req.from.Restoring,
+		Teams:  r.teams(),
 		Access: r.accessOf(req), Parser: r.parser, Losses: r.o.Cluster.Losses, MaxBytes: r.o.MaxBytes(), Now: time.Now(),
 	}
+}
+
+func (r *Registry) teams() *team.Directory {
+	if r.o.Teams == nil {
+		return nil
+	}
+	return r.o.Teams()
 }
 
 func (r *Registry) answer(ctx context.Context, req request) (body []byte, _ error) {

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/base/async"
 	"ottla/internal/feature"
 	"ottla/internal/meta/report"
+	"ottla/internal/meta/team"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/store"
 	"ottla/protocol"
@@ -45,6 +46,7 @@ func (p *Parts) Open() feature.Feature {
 		Node: p.ID, Cluster: cluster, Coordinator: coordinator, Forward: p.forwarder(),
 		Off:        p.Static().String(modeKey) == "off",
 		MaxBytes:   func() int64 { return p.Settings().Int("ottla.registry.max.bytes") },
+		Teams:      func() *team.Directory { return p.Image().Teams() },
 		CacheBytes: int(p.Static().Int("ottla.registry.cache.bytes")),
 		Audit:      p.Audit, Logger: p.Logger, Metrics: newMetrics(p.Metrics, coordinator.Size),
 	}

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/base/lru"
 	"ottla/internal/base/mem"
 	"ottla/internal/httpserver"
+	"ottla/internal/meta/team"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/rest"
 	"ottla/internal/registry/store"
@@ -45,6 +46,8 @@ type Options struct {
 	Forward func(ctx context.Context, to protocol.BrokerID, slow bool, request []byte) ([]byte, error)
 	// Allowed checks the ACLs. With nil, every user may do everything.
 	Allowed func(protocol.Principal, netip.Addr, protocol.Operation, protocol.Resource) bool
+	// Teams returns the cluster's teams. With nil there are none.
+	Teams func() *team.Directory
 	// Off refuses this node's clients. The node still coordinates, and checks records.
 	Off bool
 

@@ -69,7 +69,8 @@ func (r *Registry) remember(req request, resp api.Response) api.Response {
 // mayRead checks the present ACLs for a response that another user may have got.
 func (r *Registry) mayRead(req request, body []byte) bool {
 	var s api.SubjectVersion
-	return json.Unmarshal(body, &s) == nil && r.accessOf(req).Allowed(rest.Permission(protocol.OpDescribe, s.Subject))
+	env := r.environment(req)
+	return json.Unmarshal(body, &s) == nil && env.Access.Allowed(env.Permission(protocol.OpDescribe, s.Subject))
 }
 
 // unavailable reports whether the coordinator has given no verdict.

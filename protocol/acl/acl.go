@@ -35,6 +35,14 @@ const (
 	Everyone = "User:*"
 )
 
+// IsShared reports whether a principal may stand for any user: it is Everyone, or a group.
+func IsShared(principal string) bool {
+	return principal == Everyone || strings.HasPrefix(principal, protocol.GroupType+":")
+}
+
+// MayMeet reports whether one user may be subject to the ACLs of two principals.
+func MayMeet(a, b string) bool { return a == b || IsShared(a) || IsShared(b) }
+
 // Pattern is the set of resources that an ACL applies to.
 type Pattern struct {
 	Resource protocol.ResourceType

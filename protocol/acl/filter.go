@@ -51,3 +51,12 @@ func (f *Filter) OnlyPattern() (Pattern, bool) {
 	}
 	return Pattern{Resource: f.Resource, Type: f.Type, Name: *f.Name}, true
 }
+
+// OnlyACL returns the one ACL that the filter can match, if it leaves nothing open.
+func (f *Filter) OnlyACL() (_ ACL, isExact bool) {
+	pattern, only := f.OnlyPattern()
+	if !only || f.Principal == nil || f.Host == nil || f.Operation == Any || f.Permission == Any {
+		return ACL{}, false
+	}
+	return ACL{pattern, Entry{*f.Principal, *f.Host, f.Operation, f.Permission}}, true
+}

@@ -57,3 +57,12 @@ func (a ACL) String() string {
 	return fmt.Sprintf("%s %s %s on %s:%s:%s from %s", kmsg.ACLPermissionType(a.Permission), a.Principal,
 		a.Operation.Name(), a.Resource.Name(), kmsg.ACLResourcePatternType(a.Type), a.Name, a.Host)
 }
+
+// DeleteFilter returns the filter that matches exactly a.
+func (a ACL) DeleteFilter() kmsg.DeleteACLsRequestFilter {
+	return kmsg.DeleteACLsRequestFilter{
+		ResourceType: kmsg.ACLResourceType(a.Resource), ResourceName: &a.Name,
+		ResourcePatternType: kmsg.ACLResourcePatternType(a.Type), Principal: &a.Principal, Host: &a.Host,
+		Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+	}
+}

@@ -1,4 +1,5 @@
-// Package audit logs failed logins, denied requests, refused batches and administrative changes.
+// Package audit logs failed logins, denied requests, refused batches, administrative changes, and who uses the
+// topics of teams.
 //
 // Each event is one structured line with the attribute "audit", which names its kind. Strings that
 // a client chose are escaped and cut to a fixed length. No method takes a secret, and callers must
@@ -32,8 +33,8 @@ type Client struct {
 
 // Log writes audit events. It is safe for concurrent use. A nil *Log discards everything.
 type Log struct {
-	logger                                    *slog.Logger
-	logins, denials, changes, fails, refusals limiter
+	logger                                              *slog.Logger
+	logins, denials, changes, fails, refusals, accesses limiter
 }
 
 // New returns a log that writes to logger. It starts no goroutine.
@@ -45,6 +46,7 @@ func New(logger *slog.Logger) *Log {
 		changes:  limiter{logger: logger, kind: "change", perClient: 10_000, total: 20_000},
 		fails:    limiter{logger: logger, kind: "change_failed", perClient: 20, total: 200},
 		refusals: limiter{logger: logger, kind: "refused", perClient: 50, total: 200},
+		accesses: limiter{logger: logger, kind: "access", perClient: 10_000, total: 100_000},
 	}
 }
 
@@ -66,6 +68,13 @@ func (l *Log) Denied(c Client, request string, op protocol.Operation, on protoco
 	}
 	l.write(slog.LevelWarn, "request denied", &l.denials, c, text("request", request),
 		slog.String("operation", op.Name()), slog.String("resource_type", on.Type.Name()), text("resource", on.Name))
+}
+
+// Accessed records that c has begun to write records to a topic, or to read them.
+func (l *Log) Accessed(c Client, op protocol.Operation, topic string) {
+	if l != nil && l.accesses.admit(c) {
+		l.write(slog.LevelInfo, "topic accessed", &l.accesses, c, slog.String("operation", op.Name()), text("topic", topic))
+	}
 }
 
 // Refusal describes records that were not written, and that their client will not send again.
@@ -124,7 +133,7 @@ func (l *Log) Close() {
 	if l == nil {
 		return
 	}
-	for _, limit := range []*limiter{&l.logins, &l.denials, &l.changes, &l.fails, &l.refusals} {
+	for _, limit := range []*limiter{&l.logins, &l.denials, &l.changes, &l.fails, &l.refusals, &l.accesses} {
 		limit.report()
 	}
 }

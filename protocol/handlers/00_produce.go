@@ -40,7 +40,7 @@ package handlers
 // A *queue* is a share group (KIP-932), and a *redrive* sends its dead letters back to it. A batch of a redrive
 // needs Read on that redrive's group (produce_redrive.go).
 //
-// A client over its quota (producer_byte_rate) has its batches appended. The response carries the throttle time, for
+// A client over its quota (producer_byte_rate), or over a team's rate, has its batches appended. The response carries the throttle time, for
 // which the connection is not read.
 //
 // Differs from Apache Kafka:
@@ -180,6 +180,7 @@ func (p *produceCall) appendTopics(refusal error) {
 	p.c.Reply.SetFlexible(wire.FlexibleResponse(p.c.Key, p.c.Version))
 	p.scanner.Rewind()
 	b := w.Begin(p.c.Reply.Buf(), p.scanner.Topics-p.scanner.EmptyTopics)
+	var teamWait time.Duration
 	for name, id, ok := p.scanner.NextTopic(); ok; name, id, ok = p.scanner.NextTopic() {
 		if p.scanner.Partitions() == 0 {
 			continue // as in Kafka, the response leaves it out
@@ -200,9 +201,11 @@ func (p *produceCall) appendTopics(refusal error) {
 		b = w.EndTopic(b)
 		if err == nil {
 			p.c.Conn.Account().Wrote(p.c.Received, p.batch.Topic.Name, p.written)
+			teamWait = max(teamWait, p.h.countForTeam(p.c, p.img, quota.ProducerBytes, p.batch.Topic.Name, p.written.Bytes))
 		}
 	}
-	p.c.Reply.SetBuf(w.End(b, p.h.throttle(p.c, p.img, quota.ProducerBytes, float64(len(p.c.Body))), p.leaders))
+	throttleMs := max(p.h.throttle(p.c, p.img, quota.ProducerBytes, float64(len(p.c.Body))), pause(p.c, teamWait))
+	p.c.Reply.SetBuf(w.End(b, throttleMs, p.leaders))
 }
 
 // resolveTopic finds a topic that the client may write to. An unauthorized client is not told whether the topic exists,

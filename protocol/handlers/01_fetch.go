@@ -258,6 +258,7 @@ func (f *fetchCall) enterSession() error {
 	f.rack = string(f.scanner.RackID) // the frame does not outlast a wait
 	f.maxBytes = max(0, min(int(f.scanner.MaxBytes), f.h.limitsOf(f.img).fetchMaxBytes))
 	f.maxBytes = f.h.mostBytes(f.c, f.img, f.maxBytes)
+	f.limitForTeams()
 	f.minBytes = min(int(f.scanner.MinBytes), f.maxBytes)
 	f.idle.image = int64(f.img.Offset())
 	return nil

@@ -8,6 +8,7 @@ package handlers
 //	v3  the resource type User (KIP-373)
 //
 // A node without an authorizer answers SECURITY_DISABLED. The ACLs come from this node's image.
+// The owner of a team sees the ACLs inside its prefix.
 //
 // Differs from Apache Kafka: a filter with an unknown code is INVALID_REQUEST, where Kafka closes
 // the connection or finds nothing.
@@ -23,7 +24,7 @@ import (
 func describeACLs(r *request, req *kmsg.DescribeACLsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeACLsResponse()
 	filter := acl.DescribeFilter(req)
-	err := r.checkACLAccess(protocol.OpDescribe, "No Authorizer is configured on the broker")
+	s, err := r.checkACLAccess(protocol.OpDescribe, "No Authorizer is configured on the broker")
 	if err == nil {
 		err = filter.Validate()
 	}
@@ -34,6 +35,9 @@ func describeACLs(r *request, req *kmsg.DescribeACLsRequest) kmsg.Response {
 	resp.ErrorMessage = new(string) // empty and not null, as Kafka sends it
 	var current acl.Pattern
 	for a := range r.Controller.Image().ACLs().Matching(&filter) {
+		if !s.hasPattern(a.Pattern) {
+			continue
+		}
 		if a.Pattern != current {
 			current = a.Pattern
 			resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{
@@ -50,14 +54,12 @@ func describeACLs(r *request, req *kmsg.DescribeACLsRequest) kmsg.Response {
 	return resp
 }
 
-// checkACLAccess fails unless the caller may perform op on the cluster and this node enforces ACLs.
+// checkACLAccess fails unless the caller may perform op on the cluster or owns a team, and this node enforces ACLs.
 // disabled is the message for the latter, which Kafka words differently for each API.
-func (r *request) checkACLAccess(op protocol.Operation, disabled string) error {
-	if !r.mayCluster(op) {
-		return kerr.ClusterAuthorizationFailed
+func (r *request) checkACLAccess(op protocol.Operation, disabled string) (reach, error) {
+	s, err := r.reachOf(op)
+	if err == nil && !r.Authorizer.EnforcesACLs() {
+		err = protocol.Errorf(kerr.SecurityDisabled, "%s", disabled)
 	}
-	if !r.Authorizer.EnforcesACLs() {
-		return protocol.Errorf(kerr.SecurityDisabled, "%s", disabled)
-	}
-	return nil
+	return s, err
 }

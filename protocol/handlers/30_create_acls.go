@@ -2,6 +2,7 @@ package handlers
 
 // CreateACLs (key 30), versions 0 to 3 as DescribeACLs: adds ACLs (KIP-140). The controller validates
 // each one and adds the valid ones atomically. They are in force on this node when it answers.
+// The owner of a team may add ACLs inside its prefix. One beyond it fails the whole request.
 //
 // Differs from Apache Kafka: an ACL with the code ANY, MATCH or an unknown one is INVALID_REQUEST,
 // where Kafka fails the whole request with UNKNOWN_SERVER_ERROR or closes the connection. A denial for a
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
+	"ottla/protocol/acl"
 )
 
 func createACLs(r *request, req *kmsg.CreateACLsRequest) kmsg.Response {
@@ -24,7 +26,11 @@ func createACLs(r *request, req *kmsg.CreateACLsRequest) kmsg.Response {
 		}
 		return resp
 	}
-	if err := r.checkACLAccess(protocol.OpAlter, "No Authorizer is configured."); err != nil {
+	s, err := r.checkACLAccess(protocol.OpAlter, "No Authorizer is configured.")
+	for i := 0; i < len(req.Creations) && err == nil; i++ {
+		err = s.checkACLChange(acl.FromCreation(&req.Creations[i]))
+	}
+	if err != nil {
 		return fail(err)
 	}
 	return submit(r, int32(defaultTimeout.Milliseconds()), req, func(resp *kmsg.CreateACLsResponse, err error) kmsg.Response {
@@ -34,7 +40,9 @@ func createACLs(r *request, req *kmsg.CreateACLsRequest) kmsg.Response {
 		for i := range resp.Results {
 			r.call.Reply.SetError(resp.Results[i].ErrorCode)
 		}
-		r.warnOfSuperUsers(req, resp)
+		if s.wholeCluster {
+			r.warnOfSuperUsers(req, resp)
+		}
 		return resp
 	})
 }

@@ -28,6 +28,8 @@ func createDelegationToken(r *request, req *kmsg.CreateDelegationTokenRequest) k
 	switch {
 	case !r.mayUseTokens():
 		return fail(kerr.DelegationTokenRequestNotAllowed)
+	case requester.Groups != "" && r.Owners != nil && r.Owners.DeniesGroupOfToken(requester):
+		return fail(kerr.DelegationTokenRequestNotAllowed) // a login with the new token would be in none of the groups
 	case owner.WithoutGroups() != requester.WithoutGroups() &&
 		!r.may(protocol.OpCreateTokens, protocol.ResourceUser, owner.String()):
 		return fail(kerr.DelegationTokenAuthorizationFailed)

@@ -6,6 +6,7 @@ package handlers
 //	v1  flexible (KIP-482)
 //
 // DescribeConfigs on the cluster is needed. A filter names a type of entity once, with a name, with the default, or with any; strict leaves out entities that have further types.
+// The owner of a team sees the quotas of its users, which Kafka's tools ask for when they describe a user.
 // Differs from Apache Kafka: nothing known.
 
 import (
@@ -21,8 +22,9 @@ import (
 func describeClientQuotas(r *request, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	filter, err := quotaFilterOf(req)
-	if !r.mayCluster(protocol.OpDescribeConfigs) {
-		err = kerr.ClusterAuthorizationFailed
+	s, denial := r.reachOf(protocol.OpDescribeConfigs)
+	if denial != nil {
+		err = denial
 	}
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
@@ -31,7 +33,7 @@ func describeClientQuotas(r *request, req *kmsg.DescribeClientQuotasRequest) kms
 	none := "" // as Kafka says it
 	resp.ErrorMessage, resp.Entries = &none, []kmsg.DescribeClientQuotasResponseEntry{}
 	for e, values := range r.Controller.Image().Quotas().All() {
-		if !filter.matches(e) {
+		if !filter.matches(e) || !s.hasName(e.User.Name()) {
 			continue
 		}
 		entry := kmsg.NewDescribeClientQuotasResponseEntry()

@@ -1,7 +1,8 @@
 package handlers
 
 // DescribeUserSCRAMCredentials (key 50), version 0: the mechanisms and iteration counts of SCRAM
-// users (KIP-554). It never returns a salt or a key. It needs Describe on the cluster.
+// users (KIP-554). It never returns a salt or a key. It needs Describe on the cluster. For the owner
+// of a team, only the team's users exist.
 //
 // Without names it describes every user. A named user without a credential gets RESOURCE_NOT_FOUND,
 // and one that is named twice DUPLICATE_RESOURCE.
@@ -21,8 +22,8 @@ func describeUserSCRAMCredentials(r *request, req *kmsg.DescribeUserSCRAMCredent
 	type in = kmsg.DescribeUserSCRAMCredentialsRequestUser
 	type info = kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
-	if !r.mayCluster(protocol.OpDescribe) {
-		err := kerr.ClusterAuthorizationFailed
+	s, err := r.reachOf(protocol.OpDescribe)
+	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
 		for range req.Users { // without names, as in Kafka
 			resp.Results = append(resp.Results, kmsg.DescribeUserSCRAMCredentialsResponseResult{
@@ -36,7 +37,7 @@ func describeUserSCRAMCredentials(r *request, req *kmsg.DescribeUserSCRAMCredent
 		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
 		return resp
 	case found:
-		accesskey.Write(&resp.UnknownTags, describeAccessKeys(r, filter))
+		accesskey.Write(&resp.UnknownTags, describeAccessKeys(s, filter))
 		return resp
 	}
 	resp.ErrorMessage = new("") // Kafka sends an empty message, not null
@@ -44,14 +45,17 @@ func describeUserSCRAMCredentials(r *request, req *kmsg.DescribeUserSCRAMCredent
 	twice := repeated(users, func(u *in) string { return u.Name })
 	if len(users) == 0 {
 		for _, c := range img.ScramCredentials() {
-			users = append(users, in{Name: c.User})
+			if s.hasName(c.User) {
+				users = append(users, in{Name: c.User})
+			}
 		}
 	}
 	for _, user := range onceEach(users, func(u *in) string { return u.Name }) {
 		result := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 		result.User, result.ErrorMessage = user.Name, new("")
+		isShown := s.hasName(user.Name) && !twice[user.Name]
 		for _, mechanism := range []sasl.ScramMechanism{sasl.SHA256, sasl.SHA512} {
-			if c := img.ScramCredential(user.Name, int8(mechanism)); c != nil && !twice[user.Name] {
+			if c := img.ScramCredential(user.Name, int8(mechanism)); c != nil && isShown {
 				result.CredentialInfos = append(result.CredentialInfos,
 					info{Mechanism: c.Mechanism, Iterations: c.Iterations})
 			}
@@ -70,8 +74,9 @@ func describeUserSCRAMCredentials(r *request, req *kmsg.DescribeUserSCRAMCredent
 	return resp
 }
 
-func describeAccessKeys(r *request, filter accesskey.Filter) (keys []accesskey.Description) {
-	for _, k := range r.Controller.Image().AccessKeys(filter.Matches) {
+func describeAccessKeys(s reach, filter accesskey.Filter) (keys []accesskey.Description) {
+	isShown := func(user, id string) bool { return filter.Matches(user, id) && s.hasName(user) }
+	for _, k := range s.r.Controller.Image().AccessKeys(isShown) {
 		keys = append(keys, accesskey.Description{User: k.User, ID: k.ID, CreatedMs: k.CreatedMs})
 	}
 	return keys

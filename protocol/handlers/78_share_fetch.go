@@ -100,11 +100,18 @@ func (r *request) shareFetchLimits(req *kmsg.ShareFetchRequest) *sharefetch.Fetc
 
 // writeShareFetch builds the response. It takes over the pinned files, so records are not copied.
 func (r *request) writeShareFetch(resp sharefetch.Response) {
-	size := 0
+	img, size := r.Controller.Image(), 0
+	var teamWait time.Duration
 	for i := range resp.Partitions {
-		size += resp.Partitions[i].Size()
+		p := &resp.Partitions[i]
+		size += p.Size()
+		if t := img.TopicByID(p.Partition.ID); t != nil && p.Size() > 0 {
+			teamWait = max(teamWait, r.countForTeam(r.call, img, quota.ConsumerBytes, t.Name, int64(p.Size())))
+		}
 	}
-	throttleMs := r.throttle(r.call, r.Controller.Image(), quota.ConsumerBytes, float64(size))
+	// The client's next request acknowledges these records, and must come before their locks expire.
+	teamWait = min(teamWait, resp.LockDuration/2)
+	throttleMs := max(r.throttle(r.call, img, quota.ConsumerBytes, float64(size)), pause(r.call, teamWait))
 	count, topics := shareTopics(resp.Partitions)
 	var (
 		w         wire.ShareFetchWriter

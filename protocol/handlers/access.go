@@ -120,21 +120,29 @@ var (
 	}
 )
 
+// operationsOf returns nil for a type whose operations no response lists.
+func operationsOf(t protocol.ResourceType) []protocol.Operation {
+	switch t {
+	case protocol.ResourceTopic:
+		return topicOperations
+	case protocol.ResourceCluster:
+		return clusterOperations
+	case protocol.ResourceGroup:
+		return groupOperations
+	case protocol.ResourceTransactionalID:
+		return []protocol.Operation{protocol.OpWrite, protocol.OpDescribe}
+	}
+	return nil
+}
+
 // operationsNotAsked is the bit field of authorized operations when the client did not ask for it.
 const operationsNotAsked = -1 << 31
 
 // operations returns the bit field of authorized operations (KIP-430): bit n is set if the caller
 // may perform operation n. It grants nothing, so no row declares it.
 func (r *request) operations(on protocol.Resource) (bits int32) {
-	ops := topicOperations
-	switch on.Type {
-	case protocol.ResourceCluster:
-		ops = clusterOperations
-	case protocol.ResourceGroup:
-		ops = groupOperations
-	}
 	q := r.requesterOf(r.call)
-	for _, op := range ops {
+	for _, op := range operationsOf(on.Type) {
 		if q.permits(op, on) {
 			bits |= 1 << op
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/usage"
 	"ottla/internal/ingest/intake"
 	"ottla/internal/ingest/produce"
 	"ottla/internal/meta/topicrestore"
@@ -62,6 +63,7 @@ type NodeConfig struct {
 // Security is authentication, authorization and auditing.
 type Security struct {
 	Authorizer Authorizer
+	Owners     Owners     // nil without ACLs
 	Audit      *audit.Log // nil: nothing is audited
 	// Logins has the mechanisms of each listener that requires a login.
 	Logins sasl.Servers
@@ -96,6 +98,8 @@ type Coordinators struct {
 type Features struct {
 	// NewRecordCheck is called once for a Produce request to topics that check schemas. Nil: nothing is checked.
 	NewRecordCheck func() RecordCheck
+	// Accesses counts who uses the topics of teams.
+	Accesses *usage.Accesses
 	// Telemetry keeps the metrics that clients push; nil: their keys are not served.
 	Telemetry *telemetry.Manager
 	// Report returns the value of protocol.ReportTag. It must not name the resources for which mayDescribe is false.

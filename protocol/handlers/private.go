@@ -15,6 +15,7 @@ import (
 	mirror "ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/private"
 	"ottla/internal/meta/standing"
+	"ottla/internal/meta/team"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
@@ -41,6 +42,7 @@ var privateHandlers = map[uint32]privateHandler{
 	topicrestore.ListTag:       {serve: tellRestoringTopics},
 	protocol.RegistryTag:       {serve: askRegistry, when: func(o *Options) bool { return o.Registry != nil }},
 	trash.Tag:                  {serve: withJSON(askTrash), when: hasBroker},
+	team.Tag:                   {serve: withJSON(askTeams), when: hasBroker},
 	protocol.MirrorCommandTag:  {serve: withJSON(askMirrors), when: hasMirrors, namesCluster: true, tellsCause: true},
 	protocol.MirrorStatusTag:   {serve: withJSON(askMirrors), when: hasMirrors, namesCluster: true, tellsCause: true},
 	protocol.StorageCommandTag: {serve: askStorage, when: hasStorage, namesCluster: true},

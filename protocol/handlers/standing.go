@@ -18,8 +18,12 @@ func tellStanding(c *privateCall, question standing.Question) (any, error) {
 	if question.User != "" {
 		needed = protocol.OpAlter
 	}
-	if !c.require(needed) {
-		return nil, kerr.ClusterAuthorizationFailed
+	s, err := c.reachOf(needed)
+	if err == nil && question.User != "" {
+		err = s.checkPrincipalChange("User", question.User)
+	}
+	if err != nil {
+		return nil, err
 	}
 	caller, img := c.requesterOf(c.call), c.Controller.Image()
 	var answer standing.Answer
@@ -36,6 +40,10 @@ func tellStanding(c *privateCall, question standing.Question) (any, error) {
 		return answer, nil
 	}
 	answer.Principal = caller.principal.Type + ":" + caller.principal.Name
+	for _, name := range (caller.principal.Groups + img.Teams().GroupsOf(caller.principal.Name)).Names() {
+		answer.Groups = append(answer.Groups, protocol.GroupType+":"+name)
+	}
+	answer.OnlyOwner = !s.wholeCluster
 	answer.MayAlter = caller.permits(protocol.OpAlter, protocol.Cluster)
 	answer.SuperUser = c.Authorizer.IsSuperUser(caller.principal)
 	return answer, nil

@@ -46,8 +46,19 @@ func isNode(c *server.Call) bool {
 	return node
 }
 
-// throttle counts the response against the client's quota. If it is denied, its records must not be sent.
+// throttle counts the response against the client's quota and the rates of teams. If it is denied, its records must
+// not be sent.
 func (f *fetchCall) throttle() (throttleMs int32, denied bool) {
+	if wait := f.awaitTeams(); wait >= time.Millisecond {
+		return pause(f.c, wait), true
+	}
+	if throttleMs, denied = f.throttleClient(); denied {
+		return throttleMs, true
+	}
+	return max(throttleMs, pause(f.c, f.countForTeams())), false
+}
+
+func (f *fetchCall) throttleClient() (throttleMs int32, denied bool) {
 	quotas := f.img.Quotas()
 	if quotas == nil || isNode(f.c) {
 		return 0, false

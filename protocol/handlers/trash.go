@@ -153,10 +153,15 @@ func (r *request) mayDisplace(name string, merge bool) bool {
 
 // nameGrantsAccess reports whether the caller's rights on a deleted topic's name count for that topic. With other
 // ACLs, or none, the name may have a new owner, or be open to everyone. A caller with Alter on the cluster could
-// grant itself any right.
+// grant itself any right, and so could an owner of the topic's team.
 func (r *request) nameGrantsAccess(img *image.Image, t *image.Trashed) bool {
-	return r.requesterOf(r.call).permits(protocol.OpAlter, protocol.Cluster) ||
-		(t.ACLDigest != "" && t.ACLDigest == img.ACLDigest(t.Name))
+	if r.requesterOf(r.call).permits(protocol.OpAlter, protocol.Cluster) {
+		return true
+	}
+	if of := img.TeamAtDeletion(t); of != nil && r.Owners != nil && r.Owners.Owns(r.principal(), of.Name) {
+		return true
+	}
+	return t.ACLDigest != "" && t.ACLDigest == img.ACLDigest(t.Name)
 }
 
 // admitTrashChange authorizes a restore or a purge, fills in the new name, and returns the words for the audit log.
@@ -192,6 +197,9 @@ func (r *request) admitTrashChange(img *image.Image, req *trash.Request) (change
 	change += " as " + req.As
 	err = cmp.Or(require(protocol.OpRead, name, "Read on its old name"),
 		require(protocol.OpCreate, req.As, "Create on its new name"))
+	if err == nil && img.Teams().OfTopic(name) != img.Teams().OfTopic(req.As) { // it leaves the trash of its team
+		err = require(protocol.OpDelete, name, "Delete on its old name, if the new one is another team's")
+	}
 	if req.AllowWiderAccess {
 		change += " allowing wider access"
 	} else if err == nil {

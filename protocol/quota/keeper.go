@@ -22,6 +22,7 @@ type account struct {
 	by   Entity
 	// overflow marks the one account of a user's client ids, or of all addresses, that came beyond maxAccounts.
 	overflow bool
+	team     string // if it is set, by is empty
 }
 
 // Clients choose their ids, so the accounts are bounded, at about 800 bytes each.
@@ -42,6 +43,16 @@ func (k *Keeper) Use(t *Table, kind Kind, user, clientID string, amount float64,
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r := k.account(account{kind: kind, by: by}, user, now)
+	r.use(amount, now, k.windows)
+	used, over := r.recent(now, k.windows)
+	return wait(used, limit, over)
+}
+
+// UseForTeam is Use for all clients of a team's topics together, under the team's limit.
+func (k *Keeper) UseForTeam(kind Kind, team string, limit, amount float64, now time.Time) time.Duration {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	r := k.account(account{kind: kind, team: team}, "", now)
 	r.use(amount, now, k.windows)
 	used, over := r.recent(now, k.windows)
 	return wait(used, limit, over)

@@ -153,20 +153,26 @@ func CheckNewACLs(acls []ACL) (warnings []string, _ error) {
 	return warnings, nil
 }
 
-// CheckPrincipalType examines a type other than User, unless the cluster is not ottla: Apache Kafka
-// can have a plug-in that gives its clients other types. It refuses a denial, which would protect nothing.
+// CheckPrincipalType examines a type other than User and Group, unless the cluster is not ottla: Apache
+// Kafka can have a plug-in that gives its clients other types. It refuses a denial, which would protect nothing.
 // An ACL that allows gets a warning, because it still takes its resource out of
 // allow.everyone.if.no.acl.found.
 func CheckPrincipalType(ctx context.Context, cl *kgo.Client, a ACL) (warnings []string, _ error) {
 	if strings.HasPrefix(a.Principal, "User:") {
 		return nil, nil
 	}
+	if strings.HasPrefix(a.Principal, protocol.GroupType+":") && a.Principal != protocol.GroupType+":*" {
+		if predates, err := admin.PredatesLevel(ctx, cl, record.LevelOfTeams); err != nil || !predates {
+			return nil, err
+		}
+		return nil, errors.New("groups have no members until all nodes are upgraded and you run `ottla cluster finalize`")
+	}
 	features, err := admin.DescribeFeatures(ctx, cl)
 	if err != nil || !slices.ContainsFunc(features, func(f admin.Feature) bool { return f.Name == record.Feature }) {
 		return nil, err
 	}
-	err = fmt.Errorf("the principal %q matches no client: every client has the type User; write User:NAME, also "+
-		"if the name has a colon, or User:* for everybody", a.Principal)
+	err = fmt.Errorf("the principal %q matches no client: write Group:NAME, User:NAME (also "+
+		"if the name has a colon), or User:* for everybody", a.Principal)
 	if a.PermissionType == kmsg.ACLPermissionTypeDeny {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/admin/accessadmin"
 	"ottla/internal/meta/standing"
+	"ottla/internal/meta/team"
 	"ottla/protocol/acl"
 )
 
@@ -90,11 +91,16 @@ func (c *cluster) readACLs(ctx context.Context) ([]accessadmin.ACL, error) {
 	return acls, err
 }
 
+func (c *cluster) teamOfACL(a accessadmin.ACL) *team.Team {
+	return c.teams.OfPattern(acl.FromCreation(&a).Pattern)
+}
+
 func denies(a accessadmin.ACL) bool { return a.PermissionType == kmsg.ACLPermissionTypeDeny }
 
 // binds reports whether an ACL takes part in deciding what the caller may do.
 func binds(a accessadmin.ACL, caller standing.Answer) bool {
-	return !caller.SuperUser && (a.Principal == caller.Principal || a.Principal == "User:*")
+	return !caller.SuperUser && (a.Principal == caller.Principal || a.Principal == "User:*" ||
+		slices.Contains(caller.Groups, a.Principal))
 }
 
 func covers(a accessadmin.ACL, operations ...kmsg.ACLOperation) bool {
@@ -135,7 +141,7 @@ func (p *planner) planACLs(ctx context.Context) error {
 		return nil
 	}
 	for _, a := range live {
-		if p.Prune && !wanted[acl.FromCreation(&a)] {
+		if p.prunes(p.teamOfACL(a)) && !wanted[acl.FromCreation(&a)] {
 			p.planACLDeletion(a)
 		}
 	}
@@ -154,7 +160,7 @@ func (p *planner) planNewACL(ctx context.Context, line int, a accessadmin.ACL) {
 			p.failf(line, "%s could lock you out; apply it as a super user", accessadmin.DescribeACL(a))
 		}
 	}
-	p.addAccessChange(when, line, aclChange("create", a), func(ctx context.Context) error {
+	p.addAccessChange(when, line, p.teamOfACL(a), aclChange("create", a), func(ctx context.Context) error {
 		_, _, err := accessadmin.AddACLs(ctx, p.client, []accessadmin.ACL{a})
 		return err
 	})
@@ -173,7 +179,7 @@ func (p *planner) planACLDeletion(a accessadmin.ACL) {
 	if denies(a) {
 		when = deleteDenials
 	}
-	p.addAccessChange(when, 0, aclChange("delete", a), func(ctx context.Context) error {
+	p.addAccessChange(when, 0, p.teamOfACL(a), aclChange("delete", a), func(ctx context.Context) error {
 		_, err := accessadmin.DeleteACLs(ctx, p.client, []accessadmin.ACL{a})
 		return err
 	})
@@ -216,6 +222,9 @@ func (e *exporter) exportACLs(ctx context.Context) error {
 	}
 	rules := map[acl.ACL]*rule{} // by everything but the operation
 	for _, a := range live {
+		if !e.exports(e.teamOfACL(a)) {
+			continue
+		}
 		r := ruleOf(a)
 		if r == nil {
 			e.omit("%s, which has no effect or a literal * in its name", accessadmin.DescribeACL(a))

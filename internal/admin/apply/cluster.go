@@ -17,6 +17,7 @@ import (
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/meta/standing"
+	"ottla/internal/meta/team"
 	"ottla/protocol"
 )
 
@@ -27,9 +28,12 @@ type cluster struct {
 	topics   map[string]liveTopic // without the internal ones
 	mirrored map[string]string    // the mirror of each topic that is still being copied
 
-	// These are read only for an administrator.
+	// These are read only for an administrator or an owner.
 	caller    standing.Answer
 	aclMirror string // a mirror that still copies ACLs
+	teams     *team.Directory
+	owned     []string   // the teams of a caller who may not alter the cluster
+	team      *team.Team // see readTeams
 }
 
 type liveTopic struct {
@@ -44,21 +48,27 @@ func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys
 // isInternal includes the topics of tools that follow Kafka's naming of its own.
 func isInternal(topic string) bool { return strings.HasPrefix(topic, "__") }
 
-// readCluster needs Describe on the cluster only for an administrator, so that a team can apply its own topics.
-func readCluster(ctx context.Context, cl *kgo.Client, administrator bool) (*cluster, error) {
+// readCluster needs Describe on the cluster, or a team, only if the caller administers more than its own topics.
+func readCluster(ctx context.Context, cl *kgo.Client, administers bool, teamName string) (*cluster, error) {
 	c := &cluster{client: cl, topics: map[string]liveTopic{}, mirrored: map[string]string{}}
 	if err := c.readTopics(ctx); err != nil {
 		return nil, admin.Cannot("list topics", err, "")
 	}
-	if !administrator {
+	if administers {
+		var err error
+		if c.caller, err = accessadmin.StandingCall.Send(ctx, cl, standing.Question{}); err != nil {
+			return nil, admin.Cannot("describe the cluster", err, "")
+		}
+		if err := c.readTeams(ctx, teamName); err != nil {
+			return nil, err
+		}
+	}
+	if !administers || c.caller.OnlyOwner {
 		for _, t := range mirroradmin.MirroredAmong(ctx, cl, sortedKeys(c.topics)) {
 			c.mirrored[t.Topic] = t.Mirror
+			c.aclMirror = t.Mirror // an owner cannot learn whether it copies ACLs
 		}
 		return c, nil
-	}
-	var err error
-	if c.caller, err = accessadmin.StandingCall.Send(ctx, cl, standing.Question{}); err != nil {
-		return nil, admin.Cannot("describe the cluster", err, "")
 	}
 	described, err := mirroradmin.AskMirror(ctx, cl, api.Request{Op: api.Describe})
 	for _, m := range described.Mirrors {

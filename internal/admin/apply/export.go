@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,19 +28,34 @@ type exporter struct {
 }
 
 // Export returns the file of a cluster, and a warning for each thing that a file cannot hold. It fails if the caller
-// may not see everything.
-func Export(ctx context.Context, cl *kgo.Client) (text string, warnings []string, _ error) {
-	c, err := readCluster(ctx, cl, true)
+// may not see everything. With a team's name, and for an owner who may not describe the cluster, it has only that team.
+func Export(ctx context.Context, cl *kgo.Client, teamName string) (text string, warnings []string, _ error) {
+	c, err := readCluster(ctx, cl, true, teamName)
 	if err != nil {
 		return "", nil, err
 	}
-	if err := c.checkSeesAllTopics(ctx); err != nil {
-		return "", nil, fmt.Errorf("the export could be incomplete: %w", err)
+	if c.caller.OnlyOwner {
+		err = c.requireOneTeam()
+	} else if teamName == "" {
+		c.team = nil
+	}
+	if err != nil {
+		return "", nil, err
+	}
+	if c.team == nil || !slices.Contains(c.owned, c.team.Name) {
+		if err := c.checkSeesAllTopics(ctx); err != nil {
+			return "", nil, fmt.Errorf("the export could be incomplete: %w", err)
+		}
 	}
 	e := &exporter{cluster: c}
-	for _, step := range []func(context.Context) error{
-		e.exportCluster, e.exportTopics, e.exportQueues, e.exportUsers, e.exportACLs, e.exportQuotas, e.exportSchemas,
-	} {
+	maps.DeleteFunc(c.topics, func(name string, _ liveTopic) bool { return !e.exports(c.teams.OfTopic(name)) })
+	steps := []func(context.Context) error{
+		e.exportTeams, e.exportTopics, e.exportQueues, e.exportUsers, e.exportACLs, e.exportSchemas,
+	}
+	if c.team == nil {
+		steps = slices.Insert(steps, 0, e.exportCluster, e.exportQuotas)
+	}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return "", nil, err
 		}

@@ -23,14 +23,16 @@ import (
 
 // File is the wanted state of a cluster. A section that the file does not have is nil.
 type File struct {
-	Cluster       settings   `yaml:"cluster,omitempty"`
-	Topics        []*topic   `yaml:"topics,omitempty"`
-	Queues        []*queue   `yaml:"queues,omitempty"`
-	Users         []*user    `yaml:"users,omitempty"`
-	ACLs          []*rule    `yaml:"acls,omitempty"`
-	Quotas        []*quota   `yaml:"quotas,omitempty"`
-	Compatibility setting    `yaml:"schema-compatibility,omitempty"`
-	Schemas       []*subject `yaml:"schemas,omitempty"`
+	Cluster       settings     `yaml:"cluster,omitempty"`
+	Teams         []*teamEntry `yaml:"teams,omitempty"`
+	Topics        []*topic     `yaml:"topics,omitempty"`
+	Queues        []*queue     `yaml:"queues,omitempty"`
+	Users         []*user      `yaml:"users,omitempty"`
+	UserGroups    []*userGroup `yaml:"user-groups,omitempty"`
+	ACLs          []*rule      `yaml:"acls,omitempty"`
+	Quotas        []*quota     `yaml:"quotas,omitempty"`
+	Compatibility setting      `yaml:"schema-compatibility,omitempty"`
+	Schemas       []*subject   `yaml:"schemas,omitempty"`
 
 	layout    layout
 	complete  bool     // its last input ends with YAML's end marker, so it is not truncated
@@ -120,6 +122,8 @@ func Parse(inputs []Input, sources Sources) (*File, error) {
 	p.checkTopics(f.Topics)
 	p.checkQueues(f.Queues)
 	p.checkUsers(f.Users)
+	p.checkTeams(f.Teams)
+	p.checkUserGroups(f.UserGroups)
 	p.checkACLs(f.ACLs)
 	p.checkQuotas(f.Quotas)
 	p.checkSchemas(f)

@@ -17,6 +17,8 @@ import (
 type Options struct {
 	Prune         bool // delete what a section of the file leaves out
 	AllowDataLoss bool
+	// Team names the team inside which Prune deletes. Empty is the caller's own team, or else all outside the teams.
+	Team string
 }
 
 // phase orders the changes. At every moment, a client has only rights that it had before or will have afterwards.
@@ -36,6 +38,7 @@ const (
 	alterTopics
 	createTopics
 	setQueues
+	setTeams            // after the topics, which were validated against the earlier rules
 	retainUntilFinished // once all queues are there to hold their records
 	deleteQueues
 	deleteTopics
@@ -96,7 +99,11 @@ type planner struct {
 
 // NewPlan changes nothing. Its error lists everything that the cluster is known to refuse.
 func NewPlan(ctx context.Context, cl *kgo.Client, f *File, o Options) (*Plan, error) {
-	c, err := readCluster(ctx, cl, o.Prune || len(f.Users)+len(f.ACLs) > 0)
+	administers := o.Prune || o.Team != "" || len(f.Users)+len(f.ACLs)+len(f.Teams)+len(f.UserGroups) > 0
+	c, err := readCluster(ctx, cl, administers, o.Team)
+	if err == nil && o.Prune {
+		err = c.requireOneTeam()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +112,7 @@ func NewPlan(ctx context.Context, cl *kgo.Client, f *File, o Options) (*Plan, er
 		queueTopics: map[string]*topic{}, usedTopics: map[string]bool{},
 	}
 	for _, step := range []func(context.Context) error{
-		p.planQueues, p.planTopics, p.planUsers, p.planACLs, p.planQuotas, p.planSchemas,
+		p.planQueues, p.planTopics, p.planUsers, p.planUserGroups, p.planACLs, p.planTeams, p.planQuotas, p.planSchemas,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(p.err(), err)
@@ -142,7 +149,8 @@ func (p *planner) checkPruning() {
 		{"cluster config", f.Cluster != nil, len(f.Cluster)}, {"topic", f.Topics != nil, len(f.Topics)},
 		{"queue", f.Queues != nil, len(f.Queues)}, {"user", f.Users != nil, len(f.Users)},
 		{"acl", f.ACLs != nil, countACLs(f.ACLs)}, {"quota", f.Quotas != nil, len(f.Quotas)},
-		{"schema", f.Schemas != nil, len(f.Schemas)},
+		{"schema", f.Schemas != nil, len(f.Schemas)}, {"team", f.Teams != nil, len(f.Teams)},
+		{"user group", f.UserGroups != nil, len(f.UserGroups)},
 	} {
 		if p.Prune && section.present && section.listed == 0 {
 			p.warn(0, "--prune deletes no "+section.kind+", because that section is empty")

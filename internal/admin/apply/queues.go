@@ -108,7 +108,7 @@ func (p *planner) planQueues(ctx context.Context) error {
 				p.usedTopics[topic] = true
 			}
 		case !config.IsQueue(q.Configs): // a plain share group belongs to its consumers
-		case len(p.file.Queues) == 0 || p.isMirrored(q):
+		case len(p.file.Queues) == 0 || p.isMirrored(q) || !p.prunes(p.teamOfQueue(name)):
 			for _, topic := range append(q.Topics, q.DeadLetterTopic) {
 				p.usedTopics[topic] = true
 			}
@@ -248,7 +248,7 @@ func (p *planner) planQueue(ctx context.Context, q *queue, live *groupadmin.Queu
 }
 
 func (e *exporter) exportQueues(ctx context.Context) error {
-	live, err := e.readQueues(ctx, func(string) bool { return true })
+	live, err := e.readQueues(ctx, func(name string) bool { return e.exports(e.teamOfQueue(name)) })
 	for _, name := range sortedKeys(live) {
 		q := live[name]
 		if !config.IsQueue(q.Configs) {

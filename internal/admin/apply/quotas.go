@@ -83,7 +83,9 @@ func (p *planner) planQuotas(ctx context.Context) error {
 		delete(live, q.Entity)
 	}
 	for _, name := range sortedKeys(live) {
-		p.planQuota(ctx, "delete", &quota{Entity: name, entity: live[name].entity}, live[name].Limits.values())
+		if p.prunes(nil) { // quotas are an administrator's
+			p.planQuota(ctx, "delete", &quota{Entity: name, entity: live[name].entity}, live[name].Limits.values())
+		}
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ottla/internal/registry/api"
+	"ottla/internal/registry/rest"
 )
 
 func (e *exporter) exportSchemas(ctx context.Context) error {
@@ -21,13 +22,16 @@ func (e *exporter) exportSchemas(ctx context.Context) error {
 	} else if err != nil {
 		return fmt.Errorf("cannot list subjects: %w", err)
 	}
-	global, err := r.Config(ctx, "", true)
-	if err != nil {
-		return fmt.Errorf("cannot read the registry's settings: %w", err)
+	if e.team == nil {
+		global, err := r.Config(ctx, "", true)
+		if err != nil {
+			return fmt.Errorf("cannot read the registry's settings: %w", err)
+		}
+		if global.Level != api.DefaultLevel {
+			e.file.Compatibility.value = string(global.Level)
+		}
 	}
-	if global.Level != api.DefaultLevel {
-		e.file.Compatibility.value = string(global.Level)
-	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !e.exports(rest.TeamOf(e.teams, name)) })
 	slices.Sort(names)
 	for _, name := range names {
 		if err := e.exportSubject(ctx, r, name); err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/internal/registry/api"
+	"ottla/internal/registry/rest"
 )
 
 type schemaPlanner struct {
@@ -251,6 +252,9 @@ func (p *schemaPlanner) prune(ctx context.Context) error {
 		}
 	}
 	names = slices.DeleteFunc(names, func(name string) bool {
+		if !p.prunes(rest.TeamOf(p.teams, name)) {
+			return true
+		}
 		topic := strings.TrimSuffix(strings.TrimSuffix(name, "-value"), "-key")
 		_, exists := p.topics[topic]
 		o := cmp.Or(p.toolTopics[topic], firstOwner(nameRules, topic))

@@ -86,7 +86,7 @@ func (p *planner) planTopics(ctx context.Context) error {
 	}
 	unlisted := slices.DeleteFunc(sortedKeys(p.topics), func(name string) bool {
 		return wanted[name] != nil || p.usedTopics[name] || p.mirrored[name] != "" ||
-			slices.Contains(p.file.unmanaged, name)
+			slices.Contains(p.file.unmanaged, name) || !p.prunes(p.teams.OfTopic(name))
 	})
 	if p.Prune && len(p.file.Topics) > 0 {
 		p.planTopicDeletions(ctx, p.spareToolTopics(ctx, unlisted))

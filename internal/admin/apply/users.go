@@ -16,6 +16,7 @@ import (
 	"ottla/internal/admin/accessadmin"
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/standing"
+	"ottla/internal/meta/team"
 	"ottla/protocol/sasl"
 )
 
@@ -61,9 +62,14 @@ func (p *parser) checkUsers(users []*user) {
 	}
 }
 
-// addAccessChange is add for users and ACLs, whose requests cannot be sent for validation only.
-func (p *planner) addAccessChange(when phase, line int, c Change, run func(context.Context) error) {
-	if !p.caller.MayAlter {
+// addAccessChange is add for users and ACLs, whose requests cannot be sent for validation only. of is the team of
+// what is changed, or nil.
+func (p *planner) addAccessChange(when phase, line int, of *team.Team, c Change, run func(context.Context) error) {
+	switch {
+	case p.caller.MayAlter, of != nil && slices.Contains(p.owned, of.Name):
+	case len(p.owned) > 0:
+		p.failf(line, "cannot %s: it is not inside the prefix of a team of yours", &c)
+	default:
 		p.check(line, admin.ToAlter.Cannot("alter users and ACLs", kerr.ClusterAuthorizationFailed, ""))
 	}
 	p.add(when, line, c, run)
@@ -88,7 +94,7 @@ func (p *planner) planUsers(ctx context.Context) error {
 		delete(unlisted, u.Name)
 	}
 	for _, name := range sortedKeys(unlisted) {
-		if !p.Prune || len(unlisted[name]) == 0 { // a file cannot hold a user who has only access keys
+		if !p.prunes(p.teams.OfName(name)) || len(unlisted[name]) == 0 { // a file cannot hold only access keys
 			continue
 		}
 		about, err := accessadmin.StandingCall.Send(ctx, p.client, standing.Question{User: name})
@@ -99,7 +105,7 @@ func (p *planner) planUsers(ctx context.Context) error {
 			p.warn(0, "--prune keeps user "+admin.ShellQuote(name)+", who is you or a super user")
 			continue
 		}
-		p.addAccessChange(revokeLogins, 0, Change{Action: "delete", Kind: "user", Name: name},
+		p.addAccessChange(revokeLogins, 0, p.teams.OfName(name), Change{Action: "delete", Kind: "user", Name: name},
 			func(ctx context.Context) error { return accessadmin.DeleteUser(ctx, p.client, name) })
 	}
 	return nil
@@ -140,7 +146,7 @@ func (p *planner) planUser(ctx context.Context, u *user, live []kadm.CredInfo) e
 	case p.isCaller(u.Name):
 		when = changeOwnPassword
 	}
-	p.addAccessChange(when, u.line, c, func(ctx context.Context) error {
+	p.addAccessChange(when, u.line, p.teams.OfName(u.Name), c, func(ctx context.Context) error {
 		if _, err := accessadmin.StorePassword(ctx, p.client, u.Name, u.password, store); err != nil {
 			return err
 		}
@@ -179,6 +185,9 @@ func (e *exporter) exportUsers(ctx context.Context) error {
 	users, err := accessadmin.ListUsers(ctx, e.client)
 	unfit, taken := regexp.MustCompile(`\W`), map[string]bool{}
 	for _, live := range users {
+		if !e.exports(e.teams.OfName(live.Name)) {
+			continue
+		}
 		if live.AccessKeys > 0 {
 			e.omit("the access keys of %s", live.Name)
 		}

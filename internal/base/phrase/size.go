@@ -13,6 +13,18 @@ var sizeUnits = map[string]float64{
 	"kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40, "pib": 1 << 50, "eib": 1 << 60,
 }
 
+// Size writes bytes with a decimal unit and up to three digits, such as "1.5 GB".
+func Size(bytes int64) string {
+	amount, units := float64(bytes), []string{"bytes", "kB", "MB", "GB", "TB"}
+	for amount >= 999.5 && len(units) > 1 {
+		amount, units = amount/1000, units[1:]
+	}
+	if amount >= 100 {
+		return strconv.FormatFloat(amount, 'f', 0, 64) + " " + units[0]
+	}
+	return strconv.FormatFloat(amount, 'g', 3, 64) + " " + units[0]
+}
+
 // ParseSize reads bytes, or bytes per second, as a person writes them and as the commands and the console print them:
 // 1000000, 50MB, "1.5 GiB/s". It rounds to whole bytes.
 func ParseSize(text string) (int64, error) {

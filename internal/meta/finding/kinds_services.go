@@ -36,6 +36,13 @@ var (
 	QueueOrphaned = service.add("queue_orphaned", Row{Severity: Problem,
 		Meaning: "The [owner of a queue](queue-acls.md#owners) is deleted.",
 		Ends:    "another user has configured the queue"})
+	TeamFull = service.add("team_full", Row{Severity: Warning, Passes: true,
+		Meaning: "A [team](../operate/teams.md#limits) has reached its limit of bytes. Other teams are not affected.",
+		Advice:  "Have its owners trim or delete topics, or raise the limit with `ottla team alter {name} --max-bytes`",
+		Ends:    "the team stores less than its limit"})
+	RuleBroken = service.add("rule_broken", Row{Severity: Notice, Passes: true, SetUp: true,
+		Meaning: "A topic breaks a [rule](../operate/teams.md#rules) that is newer than its configs.",
+		Advice:  "Change the topics or the rule", Ends: "they keep the rule"})
 	RetentionBlocked = service.add("retention_blocked", Row{Severity: Problem,
 		Meaning: "A share group without the right to read a topic keeps all its records.",
 		Advice:  "Delete that queue, or give it the right", Remedy: remedy.ExplainQueue,

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	mirror "ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/team"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
 )
@@ -27,6 +28,10 @@ func trashEffect(req trash.Request) Effect {
 		return Effect{}
 	}
 	return Effect{Change: fmt.Sprintf("%s topic with id %s", req.Action, req.ID), NeedsQuorum: true}
+}
+
+func teamEffect(req team.Request) Effect {
+	return Effect{Change: req.Change(), NeedsQuorum: req.Team != nil || req.Group != nil}
 }
 
 func mirrorEffect(req mirror.Request) Effect {

@@ -9,6 +9,7 @@ import (
 	"ottla/internal/base/tagged"
 	mirror "ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/standing"
+	"ottla/internal/meta/team"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
@@ -71,6 +72,7 @@ var Table = []Row{
 		Audit: "RestoreTopic", effect: fromJSON(restoreEffect)},
 	{Tag: topicrestore.SchemasTag, Name: "schema restore", Needs: OwnRights, AnyBroker: true,
 		Audit: "RestoreSchemas", effect: fromJSON(schemasEffect)},
+	{Tag: team.Tag, Name: "teams", Needs: OwnRights, AnyBroker: true, Audit: "Team", effect: fromJSON(teamEffect)},
 	// Its answer comes with the ordinary response, and does not replace it.
 	{Tag: protocol.ContactTag, Name: "contact", Needs: OwnRights},
 }

@@ -7,6 +7,7 @@ const Tag = 10_050
 
 // Question asks about the caller, which needs Describe on the cluster. With a User it asks about that user's SCRAM
 // credential instead. That needs Alter on the cluster, with which the caller could also replace the credential.
+// The owner of a team may ask about itself and about the team's users.
 // After many wrong digests, the broker answers THROTTLING_QUOTA_EXCEEDED.
 type Question struct {
 	User      string `json:"user,omitempty"`
@@ -16,9 +17,11 @@ type Question struct {
 
 // Answer has no key. Its salt is the one that every login attempt receives.
 type Answer struct {
-	Principal string `json:"principal,omitempty"`
-	SuperUser bool   `json:"super_user,omitempty"` // the caller, or Question.User
-	MayAlter  bool   `json:"may_alter,omitempty"`  // the cluster
+	Principal string   `json:"principal,omitempty"`
+	Groups    []string `json:"groups,omitempty"`     // of the caller, as principals
+	SuperUser bool     `json:"super_user,omitempty"` // the caller, or Question.User
+	MayAlter  bool     `json:"may_alter,omitempty"`  // the cluster
+	OnlyOwner bool     `json:"only_owner,omitempty"` // the caller owns a team, and may not describe the cluster
 
 	Salt         []byte `json:"salt,omitempty"`
 	SamePassword bool   `json:"same_password,omitempty"`

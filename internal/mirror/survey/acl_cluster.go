@@ -42,11 +42,11 @@ func (s *aclScope) lockingOut(listed []acl.ACL) (withheld []acl.ACL) {
 	}
 	for _, a := range s.missing(only(acl.Deny, theirs)) {
 		if ours.limitedBy(a) {
-			withheld, denied[a.Principal] = append(withheld, a), true
+			withheld, denied[widest(a.Principal)] = append(withheld, a), true
 		}
 	}
 	for _, a := range only(acl.Allow, theirs) {
-		if denied[a.Principal] || denied[acl.Everyone] || a.Principal == acl.Everyone && len(denied) > 0 {
+		if denied[a.Principal] || denied[acl.Everyone] || (acl.IsShared(a.Principal) && len(denied) > 0) {
 			withheld = append(withheld, a)
 		}
 	}

@@ -43,20 +43,30 @@ func (n names) matching(p acl.Pattern) names {
 
 func (n names) match(p acl.Pattern) bool { return len(n.matching(p)) > 0 }
 
-// grants has the patterns on which each principal is allowed something.
+// grants has the patterns on which each principal is allowed something. The members of a group are not known, so a
+// group counts as everyone.
 type grants map[string][]acl.Pattern
 
-func (g grants) add(a acl.ACL) { g[a.Principal] = append(g[a.Principal], a.Pattern) }
+func (g grants) add(a acl.ACL) {
+	g[widest(a.Principal)] = append(g[widest(a.Principal)], a.Pattern)
+}
+
+func widest(principal string) string {
+	if acl.IsShared(principal) {
+		return acl.Everyone
+	}
+	return principal
+}
 
 // include reports whether a user whom the principal stands for has a grant.
 func (g grants) include(principal string) bool {
-	return g[principal] != nil || g[acl.Everyone] != nil || principal == acl.Everyone
+	return g[principal] != nil || g[acl.Everyone] != nil || acl.IsShared(principal)
 }
 
 // limited yields the grants from which a deny may make an exception.
 func (g grants) limited(deny acl.ACL) iter.Seq[acl.Pattern] {
 	principals := slices.Values([]string{deny.Principal, acl.Everyone})
-	if deny.Principal == acl.Everyone {
+	if acl.IsShared(deny.Principal) {
 		principals = maps.Keys(g)
 	}
 	return func(yield func(acl.Pattern) bool) {

@@ -24,7 +24,8 @@ func (s *aclScope) warnings(listed sourceACLs, chosen []acl.ACL) (warnings findi
 	}
 	ofRole := func(a acl.ACL) bool { return !strings.HasPrefix(a.Principal, "User:") }
 	if roles := principalsOf(chosen, ofRole); roles != nil {
-		warnings.addf("", "the ACLs of %s%s neither allow nor deny anything here, where every principal is a User",
+		warnings.addf("", "the ACLs of %s%s allow and deny only where a token or `ottla user group` gives "+
+			"a user that Group",
 			roles[0], andMore(len(roles)))
 	}
 	if extra := slices.DeleteFunc(s.extraReaders(), s.img.MirrorOwnsACL); len(extra) > 0 {

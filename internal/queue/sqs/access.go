@@ -52,14 +52,15 @@ func (s *Server) authorize(c *api.Call, q *api.Queue, op protocol.Operation) err
 const maxQuotaWait = 3 * time.Second
 
 // awaitQuota holds back a user who is beyond a quota. It runs before the action, so no lease runs out meanwhile.
-func (s *Server) awaitQuota(ctx context.Context, c *api.Call, kind quota.Kind) error {
+func (s *Server) awaitQuota(ctx context.Context, c *api.Call, kind quota.Kind, topic string) error {
 	for waited := time.Duration(0); ; {
-		wait := s.o.UseQuota(c.User, kind, 0)
+		wait := s.o.UseQuota(c.User, kind, topic, 0)
 		if wait < time.Millisecond {
 			return nil
 		}
 		if waited += wait; waited > maxQuotaWait {
-			return api.RequestThrottled.Errorf("%s is beyond its quota of bytes per second. Try again in %v.",
+			return api.RequestThrottled.Errorf("%s, or the team of the queue, is beyond its quota of bytes per second. "+
+				"Try again in %v.",
 				c.User.Principal, wait.Round(time.Millisecond))
 		}
 		if !retry.Sleep(ctx, wait) {

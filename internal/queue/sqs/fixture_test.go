@@ -42,7 +42,7 @@ func newFixture(t testing.TB) *fixture {
 			return audit.Client{Principal: protocol.Principal{Type: "User", Name: "ada"}}, f.loginErr
 		},
 		Allowed:  func(_ audit.Client, _ protocol.Operation, on protocol.Resource) bool { return on.Type != f.denied },
-		UseQuota: func(audit.Client, quota.Kind, int) time.Duration { return f.quotaWait },
+		UseQuota: func(audit.Client, quota.Kind, string, int) time.Duration { return f.quotaWait },
 		Logger:   slog.New(slog.DiscardHandler), Metrics: NewMetrics(prometheus.NewRegistry()),
 	})
 	return f

@@ -70,7 +70,7 @@ func (s *Server) receiveMessage(ctx context.Context, c *api.Call, r *receiveRequ
 		return nil, err
 	}
 	account := s.countRequest(c, usage.SQSReceive, 0)
-	if err := s.awaitQuota(ctx, c, quota.ConsumerBytes); err != nil {
+	if err := s.awaitQuota(ctx, c, quota.ConsumerBytes, q.Topic); err != nil {
 		return nil, err
 	}
 	attempt := attemptOf(c, q, r)
@@ -91,7 +91,7 @@ func (s *Server) receiveMessage(ctx context.Context, c *api.Call, r *receiveRequ
 		s.returnLeases(ctx, q, records)
 		return nil, err
 	}
-	s.o.UseQuota(c.User, quota.ConsumerBytes, size)
+	s.o.UseQuota(c.User, quota.ConsumerBytes, q.Topic, size)
 	now := time.Now()
 	account.Reply(now, 0, size)
 	account.Read(now, q.Topic, usage.Transfer{Bytes: int64(size), Records: int64(len(records))})

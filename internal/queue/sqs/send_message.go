@@ -63,7 +63,7 @@ func (s *Server) sendMessageBatch(ctx context.Context, c *api.Call, r *batchRequ
 // send writes the valid messages. It returns a result and an error for each message.
 func (s *Server) send(ctx context.Context, c *api.Call, q *api.Queue, messages []outgoing) ([]sendResult, []error) {
 	results, errs := make([]sendResult, len(messages)), make([]error, len(messages))
-	throttled := s.awaitQuota(ctx, c, quota.ProducerBytes)
+	throttled := s.awaitQuota(ctx, c, quota.ProducerBytes, q.Topic)
 	for i := range messages {
 		results[i].entryID, errs[i] = messages[i].entryID, cmp.Or(messages[i].check(q), throttled)
 	}
@@ -83,7 +83,7 @@ func (s *Server) send(ctx context.Context, c *api.Call, q *api.Queue, messages [
 		records[n] = messages[i].record(c, q, results[i].MessageID)
 		size += messages[i].size()
 	}
-	s.o.UseQuota(c.User, quota.ProducerBytes, size)
+	s.o.UseQuota(c.User, quota.ProducerBytes, q.Topic, size)
 	var written usage.Transfer
 	for n, sent := range s.o.Sender.Send(ctx, q, records) {
 		m, result := &messages[valid[n]], &results[valid[n]]

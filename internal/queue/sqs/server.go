@@ -42,8 +42,8 @@ type Options struct {
 	// Ready returns why the cluster cannot serve an action, or nil. A receive is a write, as a share fetch is.
 	Ready   func(write bool) error
 	Allowed func(audit.Client, protocol.Operation, protocol.Resource) bool
-	// UseQuota counts bytes against a user's quota, and returns how long the user has to wait.
-	UseQuota func(user audit.Client, kind quota.Kind, bytes int) time.Duration
+	// UseQuota counts bytes against a user's quota and the rate of the topic's team, and returns how long the user has to wait.
+	UseQuota func(user audit.Client, kind quota.Kind, topic string, bytes int) time.Duration
 
 	MaxBytes int64 // of all large requests and responses together
 	Audit    *audit.Log

@@ -3,6 +3,7 @@ package rest
 import (
 	"strings"
 
+	"ottla/internal/meta/team"
 	"ottla/internal/registry/api"
 	"ottla/protocol"
 )
@@ -29,13 +30,34 @@ func Permission(op protocol.Operation, subject string) (protocol.Operation, prot
 	return op, protocol.Cluster
 }
 
+// TeamOf returns the team of a subject, or nil.
+func TeamOf(teams *team.Directory, subject string) *team.Team {
+	if _, on := Permission(protocol.OpDescribe, subject); on != protocol.Cluster {
+		return teams.Of(on)
+	}
+	_, name := api.SplitSubject(subject)
+	return teams.OfTopic(teams.TopicOfSubject(name))
+}
+
+// Permission is the function Permission, except for a team's subject that follows the cluster there. That follows a
+// topic of the team, unless the user has the permission on the cluster.
+func (e *Environment) Permission(op protocol.Operation, subject string) (protocol.Operation, protocol.Resource) {
+	needed, on := Permission(op, subject)
+	_, name := api.SplitSubject(subject)
+	topic := e.Teams.TopicOfSubject(name)
+	if on != protocol.Cluster || topic == "" || e.Access.Allowed(needed, on) {
+		return needed, on
+	}
+	return op, protocol.Resource{Type: protocol.ResourceTopic, Name: topic}
+}
+
 func (c *Call) mayRead(subject string) bool {
-	return c.env.Access.Allowed(Permission(protocol.OpDescribe, subject))
+	return c.env.Access.Allowed(c.env.Permission(protocol.OpDescribe, subject))
 }
 
 // require fails unless the user may do op with a subject, or with the whole registry for "".
 func (c *Call) require(op protocol.Operation, subject string) error {
-	op, on := Permission(op, subject)
+	op, on := c.env.Permission(op, subject)
 	if c.env.Access.Allowed(op, on) {
 		return nil
 	}

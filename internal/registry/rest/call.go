@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/base/jsonfield"
 	"ottla/internal/base/mem"
+	"ottla/internal/meta/team"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/schema"
 	"ottla/internal/registry/store"
@@ -24,6 +25,7 @@ import (
 // Environment is what a decision depends on besides the request and the state.
 type Environment struct {
 	Access   Access
+	Teams    *team.Directory
 	Parser   *Parser
 	Losses   func() int32 // see store.State.NextID
 	MaxBytes int64        // ottla.registry.max.bytes
@@ -205,12 +207,21 @@ func page[T any](c *Call, all []T) ([]T, error) {
 	return all, nil
 }
 
+// A team may have 1/teamShares of the registry.
+const teamShares = 8
+
 // checkSpaceFor is checkSpace for a new version. The subjects that are filling the registry leave an eighth to others.
 func (c *Call) checkSpaceFor(subject string) error {
 	used, limit := c.state.Size().Bytes, c.env.MaxBytes
 	if used >= limit-limit/8 && used < limit && c.state.IsFilledBy(subject) {
 		return api.Errorf(api.NotPermitted, "The schema registry is nearly full, with %d bytes, and subjects like '%s' "+
 			"are filling it. Delete them permanently, or raise ottla.registry.max.bytes.", used, subject)
+	}
+	of := TeamOf(c.env.Teams, subject)
+	isOfTeam := func(other string) bool { return TeamOf(c.env.Teams, other) == of }
+	if share := limit / teamShares; of != nil && used >= share && c.state.BytesOf(isOfTeam) >= share {
+		return api.Errorf(api.NotPermitted, "Team %s has its %d bytes of the schema registry. Delete subjects "+
+			"permanently, or raise ottla.registry.max.bytes.", of.Name, share)
 	}
 	return c.checkSpace()
 }

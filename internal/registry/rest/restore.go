@@ -56,7 +56,7 @@ func (c *Call) restoreVersion() (any, error) {
 	// Nothing checks the compatibility of an older version, so it needs the right to switch that check off.
 	latest := c.latest(r.Subject)
 	mayLive := latest == nil ||
-		(v.Version < latest.Version && c.env.Access.Allowed(Permission(protocol.OpAlterConfigs, r.Subject)))
+		(v.Version < latest.Version && c.env.Access.Allowed(c.env.Permission(protocol.OpAlterConfigs, r.Subject)))
 	deleted := r.Deleted || !mayLive
 	if same >= 0 && (deleted || !v.Deleted) {
 		return nil, nil

@@ -69,7 +69,7 @@ func (c *Call) namedSchema() (*store.Version, error) {
 	if denied == nil {
 		return nil, api.Errorf(api.SchemaNotFound, "Schema %s not found", text)
 	}
-	c.env.Access.Denied(Permission(protocol.OpDescribe, denied.Subject))
+	c.env.Access.Denied(c.env.Permission(protocol.OpDescribe, denied.Subject))
 	return nil, api.Errorf(api.Forbidden, "Schema %s needs the permission Describe for one of its subjects.", text)
 }
 

@@ -27,6 +27,18 @@ func (s *State) IsFilledBy(subject string) bool {
 	return fair.Fills(fair.Held(subject, maps.All(s.versions), s.subjectBytes), s.bytes)
 }
 
+// BytesOf adds up the versions of some subjects.
+func (s *State) BytesOf(counts func(subject string) bool) (n int64) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for subject, versions := range s.versions {
+		if counts(subject) {
+			n += s.subjectBytes(subject, versions)
+		}
+	}
+	return n
+}
+
 // subjectBytes divides a schema among the versions that have it. The caller holds mu.
 func (s *State) subjectBytes(subject string, versions []*Version) (n int64) {
 	for _, v := range versions {
