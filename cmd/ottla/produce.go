@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
@@ -271,7 +272,8 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 	}
 	flushErr := cl.Flush(alive)
 	if failure := p.failure.Load(); failure != nil {
-		text := cmp.Or(refusalText(p.topic, *failure), mirroradmin.ExplainMirrorPolicy(alive, cl, p.topic, *failure))
+		text := cmp.Or(refusalText(p.topic, *failure), mirroradmin.ExplainMirrorPolicy(alive, cl, p.topic, *failure),
+			policyText(*failure))
 		err := admin.ToWrite.Topic(p.topic).Cannot("produce to topic", *failure, text)
 		if errors.Is(*failure, kgo.ErrRecordTimeout) { // franz-go does not say which error it has retried
 			err = fmt.Errorf(`%w; "ottla cluster health" shows failed brokers, disks and object stores`, err)
@@ -317,4 +319,13 @@ func (f *produceFlags) recordHeaders(c *cobra.Command) ([]kgo.RecordHeader, erro
 	}
 	slices.SortFunc(headers, func(a, b kgo.RecordHeader) int { return strings.Compare(a.Key, b.Key) })
 	return headers, nil
+}
+
+// policyText stands in for the broker's message, which franz-go drops.
+func policyText(err error) string {
+	if !errors.Is(err, kerr.PolicyViolation) {
+		return ""
+	}
+	return `the topic refuses records, as it does while its team is at its limit of bytes; "ottla team list" and ` +
+		`"ottla cluster health" show the cause`
 }

@@ -149,10 +149,10 @@ func BenchmarkDecisionAmong10000ACLs(b *testing.B) {
 
 func BenchmarkIndexAfterAChangeAmong10000ACLs(b *testing.B) {
 	img := largeCluster()
-	previous := newIndex(img.ACLs(), &index{})
-	acls := apply(img, false, writeACL(acl.Literal, "new", "User:alice", "*", acl.Allow)).ACLs()
+	previous := newIndex(img, &index{})
+	changed := apply(img, false, writeACL(acl.Literal, "new", "User:alice", "*", acl.Allow))
 	for b.Loop() {
-		newIndex(acls, previous)
+		newIndex(changed, previous)
 	}
 }
 

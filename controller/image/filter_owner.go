@@ -22,7 +22,7 @@ func formatOwner(p protocol.Principal) string {
 // parseOwner reads what formatOwner has written, after the quoted strings that go into before.
 func parseOwner(text string, before ...any) (p protocol.Principal, ok bool) {
 	fields := append(before, &p.Type, &p.Name, &p.Groups)
-	read, _ := fmt.Sscanf(text, strings.Repeat(" %q", len(fields)), fields...) // fails without groups
+	read, _ := fmt.Sscanf(text, "%q"+strings.Repeat(" %q", len(fields)-1), fields...) // fails without groups
 	return p, read >= len(fields)-1
 }
 

@@ -21,7 +21,11 @@ type TopicShape struct {
 
 // ShapeOf returns the shape of a topic.
 func (i *Image) ShapeOf(t *Topic) TopicShape {
-	return TopicShape{t.Name, len(t.Partitions), t.Partitions[0].TargetFactor(), i.WithTrash().Config(config.Topic, t.Name)}
+	s := TopicShape{Name: t.Name, Partitions: len(t.Partitions), Configs: i.WithTrash().Config(config.Topic, t.Name)}
+	if len(t.Partitions) > 0 {
+		s.Replicas = t.Partitions[0].TargetFactor()
+	}
+	return s
 }
 
 // teamDefaults are rules of every team that has none of its own for the subject. One does not apply while the

@@ -118,6 +118,7 @@ func TestAGroupMayHaveTheNameOfAnInternalResource(t *testing.T) {
 	owner := protocol.Principal{Type: "User", Name: "alice"}
 	for _, group := range []string{
 		restoreReturns, restoreSwaps, restoreOrigins, restorePartitions, autoCreated, pins, offsetRetention, storeWriters,
+		teamsResource, userGroupsResource,
 	} {
 		i := Empty()
 		i, _ = i.Apply(1, 1, i.FilterOwnerRecords(group, &owner))

@@ -2,6 +2,7 @@ package access
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -40,6 +41,12 @@ func on(of kmsg.ACLResourceType, name string, op kmsg.ACLOperation) need {
 }
 
 func onCluster(op kmsg.ACLOperation) need { return on(cluster, clusterName, op) }
+
+// owning is the need of a team that has a name. With "", any team will do.
+func owning(name string) need {
+	return need{func(m Model) bool { return m.Team != "" && (name == "" || strings.HasPrefix(name, m.Team)) },
+		kerr.ClusterAuthorizationFailed}
+}
 
 // or is a need that another permission satisfies too.
 func (n need) or(other need) need {
@@ -329,7 +336,7 @@ func configCases() (cases []testCase) {
 	return append(cases,
 		send("of client metrics", &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{16}}, listing),
 		send("", &kmsg.ListConfigResourcesRequest{}, listing).in(1, 0).showing(orders, listing),
-		send("", &kmsg.DescribeClientQuotasRequest{}, listing),
+		send("", &kmsg.DescribeClientQuotasRequest{}, listing.or(owning(""))),
 		send("", &kmsg.AlterClientQuotasRequest{ValidateOnly: true, Entries: []kmsg.AlterClientQuotasRequestEntry{{
 			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: new(absent)}},
 			Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1}},
@@ -374,16 +381,21 @@ func securityCases(f *fixture) []testCase {
 	describeNone := describeAllACLs()
 	describeNone.ResourceType, describeNone.ResourcePatternType, describeNone.ResourceName = topic, literal, new("none")
 	return []testCase{
-		send("", describeNone, inspect),
+		send("", describeNone, inspect.or(owning(""))),
 		send("", &kmsg.CreateACLsRequest{Creations: []ACL{{ResourceType: topic, ResourcePatternType: literal,
 			Principal: stranger, Host: "*", Operation: read, PermissionType: allow}}}, administer),
 		send("", &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{ResourceType: topic,
-			ResourcePatternType: literal, ResourceName: new("none"), Operation: read, PermissionType: allow}}}, administer),
+			ResourcePatternType: literal, ResourceName: new("none"), Operation: read, PermissionType: allow}}},
+			administer.or(owning(""))),
+		send("in a team", &kmsg.CreateACLsRequest{Creations: []ACL{{ResourceType: topic, ResourcePatternType: literal,
+			ResourceName: absent, Principal: "no colon", Host: "*", Operation: read, PermissionType: allow}}},
+			administer.or(owning(absent))).asExtension(),
 		// Apache Kafka 4.4 never answers if it denies this request for all users.
 		send("", &kmsg.DescribeUserSCRAMCredentialsRequest{
-			Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: absent}}}, inspect),
+			Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: absent}}}, inspect.or(owning(""))),
 		send("", &kmsg.AlterUserSCRAMCredentialsRequest{
-			Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: absent, Mechanism: 1}}}, administer),
+			Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: absent, Mechanism: 1}}},
+			administer.or(owning(absent))),
 		// The renewer is invalid, so that no token is created.
 		send("for oneself", &kmsg.CreateDelegationTokenRequest{
 			Renewers: []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "Group", PrincipalName: absent}}}),

@@ -55,6 +55,7 @@ type Model struct {
 	AllowIfNoACL bool
 	Principal    string // "User:alice"
 	Host         net.IP
+	Team         string // the prefix of the team that the client owns, or empty
 }
 
 // May reports whether the client may perform op on a resource.

@@ -15,3 +15,8 @@ func TestSecurityFromNothingToThreeNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestATeamWorksAlone(t *testing.T) {
+	runSections(t, newShell(t), "docs/operate/teams.md",
+		"Create a team", "Work as an owner", "Answer an auditor", "Stop the node")
+}

@@ -22,8 +22,8 @@ const (
 
 // plugins are the settings that name a Java class which decides who may do what.
 var plugins = []struct{ key, feature string }{
-	{"create.topic.policy.class.name", "topic creation policies"},
-	{"alter.config.policy.class.name", "config change policies"},
+	{"create.topic.policy.class.name", "Java policies for new topics: write them as rules in " + config.TopicRules},
+	{"alter.config.policy.class.name", "Java policies for changes of configs: write them as rules in " + config.TopicRules},
 }
 
 // CheckPlugins returns an ErrSecurity for each setting that names a Java class with which Kafka would

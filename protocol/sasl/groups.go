@@ -10,7 +10,7 @@ import (
 // name, its dots lead into nested objects, as in realm_access.roles. The slash with which Keycloak begins the path of a
 // group is not part of its name.
 func ClaimedGroups(payload map[string]any, claim string) (protocol.Groups, error) {
-	if _, exists := payload[claim]; !exists {
+	if _, exists := payload[claim]; !exists || claim == "" {
 		outer, inner, isPath := strings.Cut(claim, ".")
 		nested, _ := payload[outer].(map[string]any)
 		if !isPath {

@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/meta/accesskey"
+	"ottla/internal/meta/standing"
 )
 
 // ScramIterations is what Kafka's own tools choose.
@@ -129,7 +130,7 @@ func StorePassword(ctx context.Context, cl *kgo.Client, name, password string,
 			{User: name, Mechanism: info.Mechanism, Iterations: info.Iterations, Password: password},
 		})
 		operation := fmt.Sprintf("set the %s password of %s", info.Mechanism, name)
-		if err := admin.ToAlter.Cannot(operation, cmp.Or(err, altered[name].Err), altered[name].ErrMessage); err != nil {
+		if err := cannotAlterUser(ctx, cl, operation, name, altered, err); err != nil {
 			return inForce, err
 		}
 		inForce = true
@@ -161,13 +162,26 @@ func DeleteUser(ctx context.Context, cl *kgo.Client, name string) error {
 	return cmp.Or(DeletePasswords(ctx, cl, name, credentials), err)
 }
 
+// cannotAlterUser words the outcome of a change. kadm drops the message of a denial, which tells an owner why the user
+// is beyond the team, so a question about the user gets it again.
+func cannotAlterUser(ctx context.Context, cl *kgo.Client, operation, name string, altered kadm.AlteredUserSCRAMs, err error) error {
+	message := altered[name].ErrMessage
+	if errors.As(err, new(*kadm.AuthError)) {
+		_, again := StandingCall.Send(ctx, cl, standing.Question{User: name})
+		if refusal, ok := errors.AsType[*admin.TaggedRefusal](again); ok {
+			message = refusal.Error()
+		}
+	}
+	return admin.ToAlter.Cannot(operation, cmp.Or(err, altered[name].Err), message)
+}
+
 // DeletePasswords deletes the given credentials of a user.
 func DeletePasswords(ctx context.Context, cl *kgo.Client, name string, credentials []kadm.CredInfo) error {
 	for _, info := range credentials {
 		deletion := []kadm.DeleteSCRAM{{User: name, Mechanism: info.Mechanism}}
 		altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, deletion, nil)
 		operation := fmt.Sprintf("delete the %s password of %s", info.Mechanism, name)
-		if err := admin.ToAlter.Cannot(operation, cmp.Or(err, altered[name].Err), altered[name].ErrMessage); err != nil {
+		if err := cannotAlterUser(ctx, cl, operation, name, altered, err); err != nil {
 			return err
 		}
 	}
