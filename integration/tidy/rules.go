@@ -467,6 +467,7 @@ var ThirdParty = []Rule{
 	{"golang.org/x/term", []string{"cmd/..."}, "the password prompt"},
 	{"github.com/go-jose/go-jose", []string{"protocol/sasl", "integration/..."}, "JWTs only where logins are checked"},
 	{"github.com/jcmturner", []string{"internal/base/kerberos"}, "the ciphers and formats of Kerberos"},
+	{"github.com/pires/go-proxyproto", []string{"protocol/server#proxy.go"}, "the PROXY header of load balancers"},
 	{"go.opentelemetry.io/proto", []string{"protocol/telemetry"}, "the format of client metrics"},
 	{"golang.org/x/sync", []string{"integration/...", "internal/console", "internal/queue/sqs/...", "internal/mirror/...",
 		"internal/iceberg/...", "internal/storage/diskless/...", "internal/storage/tier"},

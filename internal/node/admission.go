@@ -38,6 +38,9 @@ type admission struct {
 var errAnonymousDenied = fmt.Errorf("%w: User:ANONYMOUS lacks ClusterAction: add it to super.users, or set the same "+
 	"OTTLA_SECRET on all nodes", peer.ErrNotANode)
 
+var errProxiedNode = fmt.Errorf("%w: it has come through a load balancer with a PROXY header: connect the nodes "+
+	"directly, or set the same OTTLA_SECRET on all of them", peer.ErrNotANode)
+
 // admitFunc returns handlers.Nodes.Admit, which is nil if only the secret counts.
 func (n *Node) admitFunc() func(*server.Conn, peer.Identity) error {
 	if !n.secretOptional {
@@ -79,6 +82,9 @@ type grant struct {
 
 // decide returns the right by which a caller may act as a node, or why it may not.
 func (a *admission) decide(c *server.Conn) (grant, error) {
+	if c.Proxied() { // the ACLs below would take the header's word for the host
+		return grant{}, errProxiedNode
+	}
 	l := findListener(a.listeners, c.Listener())
 	anonymous := grant{to: protocol.Anonymous, holds: func() bool { return a.anonymousMayAct(c) }}
 	if l.Protocol == listener.Plaintext {

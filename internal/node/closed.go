@@ -84,11 +84,12 @@ func (n *Node) guardDestinations(context.Context) error {
 	h, listeners, properties := n.http, n.listeners, n.Properties
 	consoleIsOpen := h != nil && !h.onLoopback() && !n.secured() && h.console.Off == "" &&
 		!n.static().Bool("ottla.console.read.only")
-	ownNetwork := n.ownNetwork
+	ownNetwork, proxyPeers := n.ownNetwork, n.security.proxyPeers
 	isOpen := func(l boundListener) bool {
 		at, isTCP := l.socket.Addr().(*net.TCPAddr)
 		reachable := isTCP && (at.IP.IsUnspecified() || !httpserver.IsLoopback(at) && !ownNetwork)
-		return reachable && l.AdmitsAnonymous(properties)
+		behindBalancer := len(proxyPeers[l.Name]) > 0 // which brings the network to a loopback address too
+		return (reachable || behindBalancer) && l.AdmitsAnonymous(properties)
 	}
 	n.gate.nodes.OpenToAnyone = func() bool { return consoleIsOpen || slices.ContainsFunc(listeners, isOpen) }
 	return nil

@@ -29,12 +29,17 @@ type security struct {
 	users  []string // the SASL users as which this node logs in to others
 	audit  *audit.Log
 	read   map[string]bool // the properties that the SASL servers and clients have read
+
+	proxyPeers map[string][]netip.Prefix // by listener name
 }
 
 // openSecurity loads what the secured listeners and the routes to other nodes need. A setting that
 // cannot be enforced stops the start, before any Kafka port is open.
 func (n *Node) openSecurity(ctx context.Context) (err error) {
 	n.security = &security{stores: map[string]*certs.Store{}, audit: n.host.Audit, read: map[string]bool{}}
+	if n.security.proxyPeers, err = readProxyPeers(n.addresses, n.Properties); err != nil {
+		return err
+	}
 	n.security.keys, err = keystores.Open(keystores.Options{
 		FS: n.FS, Dir: n.dirs[0], Static: n.Properties, Plan: n.addresses, Logger: n.Logger,
 		Metrics: n.metrics.certificates, Complete: n.withJVMTrustStore,
@@ -179,7 +184,7 @@ func (r securedRoute) secure(ctx context.Context, nc net.Conn, address string) (
 
 // listenerOptions tells the server how to secure a listener.
 func (s *security) listenerOptions(r listener.Route) server.ListenerOptions {
-	o := server.ListenerOptions{Name: r.Name, LoginRequired: r.Protocol.SASL()}
+	o := server.ListenerOptions{Name: r.Name, LoginRequired: r.Protocol.SASL(), ProxyPeers: s.proxyPeers[r.Name]}
 	if !r.Protocol.TLS() {
 		return o
 	}

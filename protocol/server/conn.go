@@ -19,8 +19,9 @@ import (
 // except those marked "Dispatch only".
 type Conn struct {
 	server   *Server
-	nc       net.Conn   // as accepted; carries the bytes only if raw is nil
-	tls      *tlsStream // nil on a plaintext listener
+	nc       net.Conn     // as accepted; carries the bytes only if raw is nil
+	tls      *tlsStream   // nil on a plaintext listener
+	proxied  *net.TCPAddr // the client's address from a PROXY header, or nil
 	ip       netip.Addr
 	listener string
 	id       uint64
@@ -192,7 +193,7 @@ func (c *Conn) logEnd() {
 		}
 	}
 	name, version := c.Software()
-	c.server.ended.warn(c.server.log, "connection closed", "listener", c.listener, "peer", c.nc.RemoteAddr().String(),
+	c.server.ended.warn(c.server.log, "connection closed", "listener", c.listener, "peer", c.peerAddr().String(),
 		"client_id", escaped(c.clientID), "software", escaped(name), "software_version", escaped(version), "err", cause)
 }
 

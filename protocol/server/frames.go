@@ -42,6 +42,9 @@ func (r *reader) frameSize(b []byte) (int, error) {
 	}
 	key := frameKey(b)
 	if limit := r.maxFrame(key); int64(length) > int64(limit) {
+		if looksLikeHeader(b) {
+			return 0, errUnexpectedHeader
+		}
 		err := fmt.Errorf("request size %d exceeds the limit of %d bytes for API key %d: the request is too large, "+
 			"or the client uses TLS or another protocol", length, limit, key)
 		if report := c.server.o.Oversized; report != nil {

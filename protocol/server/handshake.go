@@ -73,7 +73,7 @@ func (c *Conn) reportHandshake(o *ListenerOptions, cause error) {
 		return
 	}
 	c.server.ended.warn(c.server.log, errHandshake.Error(), "listener", c.listener,
-		"peer", c.nc.RemoteAddr().String(), "err", cause)
+		"peer", c.peerAddr().String(), "err", cause)
 }
 
 // explainHandshake rewords a handshake error for the operator.
@@ -82,6 +82,9 @@ func (c *Conn) explainHandshake(err error) error {
 		return fmt.Errorf("the client did not complete the handshake within %v", c.server.o.HandshakeTimeout)
 	}
 	if header := (tls.RecordHeaderError{}); errors.As(err, &header) && header.Conn != nil {
+		if looksLikeHeader(header.RecordHeader[:]) {
+			return errUnexpectedHeader
+		}
 		return errors.New("the client does not use TLS: set its security.protocol to SSL or SASL_SSL")
 	}
 	return certs.ExplainClientFailure(err)

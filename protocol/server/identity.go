@@ -82,6 +82,14 @@ func (c *Conn) RemoteAddr() net.Addr {
 	if c.nc == nil {
 		return nil
 	}
+	return c.peerAddr()
+}
+
+// peerAddr is the address that opened the connection, also through a load balancer. It ignores ActAs.
+func (c *Conn) peerAddr() net.Addr {
+	if c.proxied != nil {
+		return c.proxied
+	}
 	return c.nc.RemoteAddr()
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/netip"
 
 	"ottla/internal/base/retry"
 	"ottla/protocol"
@@ -28,6 +29,9 @@ type ListenerOptions struct {
 	// Conn.SetLoggedIn, and closes it if that takes longer than Options.LoginTimeout. The Dispatcher
 	// decides which requests are allowed before then.
 	LoginRequired bool
+	// ProxyPeers are the load balancers whose connections may begin with a PROXY header, before TLS.
+	// One without a header keeps the peer's address.
+	ProxyPeers []netip.Prefix
 }
 
 // Serve is ServeListener for a plaintext listener without a login.
@@ -48,8 +52,10 @@ func (s *Server) ServeListener(ctx context.Context, l net.Listener, o ListenerOp
 	for {
 		nc, err := l.Accept()
 		switch {
+		case err == nil && o.trustsHeaderFrom(nc):
+			s.awaitHeader(nc, &o)
 		case err == nil:
-			s.accept(nc, &o)
+			s.accept(nc, nil, &o)
 		case ctx.Err() != nil || s.isStopped():
 			return nil
 		case !transient(err):

@@ -62,8 +62,8 @@ type Options struct {
 	// BatchablePause is how long a client must pause between requests to be read late. One that sends sooner may be
 	// waiting for the response.
 	BatchablePause time.Duration
-	// HandshakeTimeout bounds a TLS handshake. LoginTimeout bounds the time from then until the first
-	// login, on listeners that require one.
+	// HandshakeTimeout bounds the wait for a PROXY header, and then a TLS handshake. LoginTimeout
+	// bounds the time from then until the first login, on listeners that require one.
 	HandshakeTimeout, LoginTimeout time.Duration
 }
 
@@ -115,6 +115,8 @@ type Server struct {
 	stopped   bool
 	listeners map[net.Listener]struct{}
 	conns     connections
+	// awaitingHeader has the sockets that are no Conn yet, oldest first. See proxy.go.
+	awaitingHeader []net.Conn
 }
 
 // New returns a server without listeners.
@@ -151,9 +153,13 @@ func transient(err error) bool {
 	return errors.As(err, &ne) && !errors.Is(err, net.ErrClosed)
 }
 
-// accept starts the connection, or closes it if there are too many.
-func (s *Server) accept(nc net.Conn, listener *ListenerOptions) {
+// accept starts the connection, or closes it if there are too many. proxied is the client's address
+// from a PROXY header, or nil.
+func (s *Server) accept(nc net.Conn, proxied *net.TCPAddr, listener *ListenerOptions) {
 	c := newConn(s, nc, listener.Name)
+	if proxied != nil {
+		c.proxied, c.ip = proxied, ipOf(proxied)
+	}
 	c.secure(listener)
 	if s.o.ConnectDelay != nil {
 		c.admission.delay = s.o.ConnectDelay(c.ip)
@@ -176,11 +182,8 @@ func (s *Server) admit(c *Conn) bool {
 	}
 	s.mu.Unlock()
 	if err != nil {
-		s.o.Metrics.refuse()
-		s.refused.warn(s.log, "connection rejected",
-			"listener", c.listener, "peer", c.nc.RemoteAddr().String(), "err", err)
 		c.meterEnd(true)
-		_ = c.nc.Close()
+		s.reject(c.nc, c.listener, c.peerAddr(), err)
 		return false
 	}
 	s.o.Metrics.connection(1)
@@ -189,6 +192,13 @@ func (s *Server) admit(c *Conn) bool {
 		evicted.Abort(errTooManyConnections)
 	}
 	return true
+}
+
+// reject closes a connection that has got no slot.
+func (s *Server) reject(nc net.Conn, listener string, peer net.Addr, cause error) {
+	s.o.Metrics.refuse()
+	s.refused.warn(s.log, "connection rejected", "listener", listener, "peer", peer.String(), "err", cause)
+	_ = nc.Close()
 }
 
 // forget is the last act of a connection.

@@ -2,7 +2,7 @@ package server
 
 import (
 	"context"
-	"net"
+	"io"
 	"time"
 )
 
@@ -56,13 +56,16 @@ func (s *Server) stopAccepting() {
 		s.stopped = true
 		close(s.stop)
 	}
-	open := make([]net.Listener, 0, len(s.listeners))
+	var open []io.Closer
 	for l := range s.listeners {
 		open = append(open, l)
 	}
+	for _, nc := range s.awaitingHeader {
+		open = append(open, nc)
+	}
 	s.mu.Unlock()
-	for _, l := range open {
-		_ = l.Close()
+	for _, socket := range open {
+		_ = socket.Close()
 	}
 }
 
