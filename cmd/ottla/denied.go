@@ -17,6 +17,7 @@ var clusterOperations = map[string]string{
 	"cluster describe":     "describe",
 	"cluster health":       "describe,describe-configs",
 	"cluster balance":      "alter,alter-configs",
+	"cluster dismiss":      "alter,alter-configs",
 	"cluster drain":        "alter,alter-configs",
 	"cluster decommission": "alter,alter-configs",
 	"doctor":               "describe,describe-configs",
@@ -41,22 +42,20 @@ func explainDenial(c *cobra.Command, settings login.Settings, err error) error {
 		operations = "describe,describe-configs"
 	}
 	if operations != "" {
-		err = admin.Needs(err, operations, "cluster")
+		err = admin.CommandNeeds(err, operations, "cluster")
 	}
 	switch path {
-	case "produce":
-		err = admin.NeedsWrite(err, args[0])
 	case "consume":
-		err = admin.Needs(err, "read", "topic", args[0])
-		err = admin.Needs(err, "read", "group", cmp.Or(c.Flag("group").Value.String(), args[0]))
+		err = admin.CommandNeeds(err, "read", "topic", args[0])
+		err = admin.CommandNeeds(err, "read", "group", cmp.Or(c.Flag("group").Value.String(), args[0]))
 	case "group reset-offsets":
-		err = admin.Needs(err, "read", "group", args[0])
+		err = admin.CommandNeeds(err, "read", "group", args[0])
 	case "group describe", "group explain":
-		err = admin.Needs(err, "describe", "group", args...)
+		err = admin.CommandNeeds(err, "describe", "group", args...)
 	case "queue create":
-		err = admin.Needs(err, "read,alter-configs", "group", args[0])
+		err = admin.CommandNeeds(err, "read,alter-configs", "group", args[0])
 	case "topic accept-loss":
-		err = admin.Needs(err, "describe", "topic", args[0])
+		err = admin.CommandNeeds(err, "describe", "topic", args[0])
 	}
 	return namePrincipal(err, settings)
 }

@@ -17,6 +17,7 @@ func TestARefusalSuggestsTheACLThatHelps(t *testing.T) {
 	suggestion := regexp.MustCompile(`"ottla acl allow (alice [^"]*)"`)
 	for _, c := range [][2]string{
 		{"produce orders", "topic orders"},
+		{"produce absent", "topic absent"},
 		{"consume orders --group billing --count 1", "topic orders"},
 		{"group describe billing", "group billing"},
 		{"group reset-offsets billing --topic orders --to start", "group billing"},
@@ -25,6 +26,7 @@ func TestARefusalSuggestsTheACLThatHelps(t *testing.T) {
 		{"topic describe new", "topic new"},
 		{"topic describe new --configs", "topic new"},
 		{"topic alter new --set retention.ms=7d --partitions 2", "topic new"},
+		{"topic alter new --replication-factor 1", "the cluster"},
 		{"topic delete new", "topic new"},
 		{"config set group/g consumer.session.timeout.ms=1m", "group g"},
 		{"config list broker/1", "the cluster"},
@@ -69,6 +71,25 @@ func TestARefusalSuggestsTheACLThatHelps(t *testing.T) {
 	b.fails(`delete 'group/a, b'"`, append(b.as(u.name, u.password, "group delete"), "a, b")...)
 	b.fails(`alter-configs 'group/a, b'"`,
 		append(b.as(u.name, u.password, "config set"), "group/a, b", "consumer.session.timeout.ms=1m")...)
+}
+
+func TestARefusalDoesNotBlameARightThatTheUserHas(t *testing.T) {
+	t.Parallel()
+	b := startSecuredBroker(t)
+	b.admin("topic create hidden")
+	u := newQueueUser(b, "app", "read,write topic/pay.*", "alter cluster")
+	refused := func(line, want string) {
+		t.Helper()
+		b.fails(want, b.as(u.name, u.password, line)...)
+	}
+	refused("produce pay.typo", "the topic does not exist")
+	refused("produce pay.typo", `"ottla acl allow app create topic/pay.typo"`)
+	refused("produce hidden", `"ottla acl allow app write topic/hidden"`)
+	refused("consume pay.typo --exit-at-end", "the topic does not exist")
+	refused("cluster dismiss x", `"ottla acl allow app alter,alter-configs cluster"`)
+	u.allow("alter-configs cluster")
+	refused("cluster dismiss x", "no kind of finding")
+	refused("topic accept-loss hidden", `"ottla acl allow app describe topic/hidden"`)
 }
 
 func TestACLsThatMatchNothingAreRefusedOrWarnedOf(t *testing.T) {

@@ -274,7 +274,7 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 	if failure := p.failure.Load(); failure != nil {
 		text := cmp.Or(refusalText(p.topic, *failure), mirroradmin.ExplainMirrorPolicy(alive, cl, p.topic, *failure),
 			policyText(*failure))
-		err := admin.ToWrite.Topic(p.topic).Cannot("produce to topic", *failure, text)
+		err := admin.CannotProduce(alive, cl, p.topic, *failure, text)
 		if errors.Is(*failure, kgo.ErrRecordTimeout) { // franz-go does not say which error it has retried
 			err = fmt.Errorf(`%w; "ottla cluster health" shows failed brokers, disks and object stores`, err)
 		}

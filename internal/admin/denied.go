@@ -1,12 +1,15 @@
 package admin
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/remedy"
 	"ottla/protocol"
@@ -50,10 +53,19 @@ func (n Need) denial(code *kerr.Error) *BrokerError {
 	if at < 0 {
 		return nil
 	}
-	if deniedKinds[at].prefix != n.resourceType {
-		n.names = nil
+	kind := deniedKinds[at]
+	switch {
+	case kind.prefix == cmp.Or(n.resourceType, "cluster"):
+		explained := kind.explain(n.operation, n.names)
+		explained.missing = n
+		return explained
+	case kind.prefix == "cluster" && n.resourceType == "topic" && n.operation == ToWrite.operation:
+		// A broker refuses a producer id in the name of the cluster if the caller may write to no topic.
+		explained := n.denial(kerr.TopicAuthorizationFailed)
+		explained.Code = code
+		return explained
 	}
-	return deniedKinds[at].explain(n.operation, n.names)
+	return kind.explain(n.operation, nil)
 }
 
 // AnyPrincipal stands for the caller in the command that a refusal suggests.
@@ -109,15 +121,55 @@ func Needs(err error, operations, resourceType string, names ...string) error {
 	return err
 }
 
-// NeedsWrite is Needs for a producer. A broker refuses a producer id in the name of the cluster if the
-// caller may write to no topic.
-func NeedsWrite(err error, topic string) error {
-	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		denial := ToWrite.Topic(topic).denial(kerr.TopicAuthorizationFailed)
-		denial.Code = kerr.ClusterAuthorizationFailed
-		return explainDenial(err, denial)
+// CommandNeeds is Needs for what a whole command usually takes. It never hides the permission that the
+// failed request is known to lack, because the caller may have all the others.
+func CommandNeeds(err error, operations, resourceType string, names ...string) error {
+	refused, ok := errors.AsType[*BrokerError](err)
+	if !ok {
+		return Needs(err, operations, resourceType, names...)
 	}
-	return Needs(err, "write", "topic", topic)
+	missing := refused.missing
+	onOtherResource := slices.ContainsFunc(missing.names, func(name string) bool { return !slices.Contains(names, name) })
+	if refused.Allow == nil || onOtherResource { // without Allow, the broker has given its own reason
+		return err
+	}
+	if missing.operation != "" && !grants(operations, missing.operation) {
+		operations += "," + missing.operation
+	}
+	return Needs(err, operations, resourceType, names...)
+}
+
+// grants reports whether an ACL with the comma-separated operations allows the wanted one.
+func grants(operations, wanted string) bool {
+	implying := map[string][]string{
+		"describe": {"read", "write", "delete", "alter"}, "describe-configs": {"alter-configs"},
+	}
+	return slices.ContainsFunc(strings.Split(operations, ","), func(operation string) bool {
+		return operation == wanted || slices.Contains(implying[wanted], operation)
+	})
+}
+
+// CannotProduce is Cannot for a producer that has the broker create its topic. The broker denies Create
+// and Write with the same error, so CannotProduce asks whether the topic exists.
+func CannotProduce(ctx context.Context, cl kmsg.Requestor, topic string, err error, message string) error {
+	denied := errors.Is(err, kerr.TopicAuthorizationFailed)
+	// If the lookup itself fails, the producer's own error stands.
+	if denied && errors.Is(LookUpTopic(ctx, cl, topic), kerr.UnknownTopicOrPartition) {
+		denial := ToCreate.Topic(topic).denial(kerr.TopicAuthorizationFailed)
+		denial.Text = "the topic does not exist, and the broker has refused to create it: " + denial.Text
+		err = denial
+	}
+	return ToWrite.Topic(topic).Cannot("produce to topic", err, message)
+}
+
+// LookUpTopic returns the broker's error for a topic, or nil. Unlike a list of topics, that tells a
+// topic that does not exist from one that the caller may not describe.
+func LookUpTopic(ctx context.Context, cl kmsg.Requestor, topic string) error {
+	resp, err := MetadataRequest(topic).RequestWith(ctx, cl)
+	if err != nil || len(resp.Topics) == 0 {
+		return err
+	}
+	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 }
 
 func explainDenial(err error, explained *BrokerError) error {

@@ -38,6 +38,7 @@ type BrokerError struct {
 	Allow *remedy.Remedy // for a missing permission, the ACL that Text suggests
 
 	isFinal bool // Text has a better reason than a missing ACL
+	missing Need // what the refused request takes; zero if that is not known
 }
 
 func (e *BrokerError) Error() string { return fmt.Sprintf("%s (%s)", e.Text, e.Code.Message) }

@@ -71,7 +71,7 @@ func TestRESTNeedsTheACLsOfAKafkaClient(t *testing.T) {
 		{"POST /topics/t/records", "1", "200 *", denied},
 		{"GET /topics/t/records", "", valueLines(`"1"`), denied},
 		{"POST /topics/t", `{"records":[{"value":"Mg=="}]}`, "200 *", denied},
-		{"POST /topics/absent/records", "1", restError(40401, "*cannot be created"), denied},
+		{"POST /topics/absent/records", "1", restError(40401, "*cannot be created*permission Create"), denied},
 		{"GET /topics", "", `200 ["t"]`, "200 []"},
 		{"GET /topics/t", "", `200 {"configs":{},*`, denied},
 		{"GET /topics/t/partitions/0/offsets", "", "200 *", denied},

@@ -53,6 +53,10 @@ func (r *request) topicToWrite() (*image.Topic, error) {
 	if refusal == nil {
 		refusal = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	}
+	if errors.Is(refusal, kerr.TopicAuthorizationFailed) {
+		return nil, fmt.Errorf("%w It cannot be created: %s needs the permission %s on the topic.",
+			err, r.user.Principal, protocol.OpCreate.Name())
+	}
 	if refusal != nil && !kerr.IsRetriable(refusal) {
 		return nil, fmt.Errorf("%w It cannot be created: %v", err, refusal)
 	}

@@ -3,6 +3,7 @@ package clusteradmin
 // This file tells what accepting the loss of a partition's only complete copy keeps and loses.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
@@ -40,6 +42,9 @@ type Loss struct {
 // StorageCommandTimeout.
 func PreviewLoss(ctx context.Context, cl *kgo.Client, topic string) ([]Loss, error) {
 	losses, err := findLosses(ctx, cl, topic)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) { // or the ACLs hide it
+		err = cmp.Or(admin.LookUpTopic(ctx, cl, topic), err)
+	}
 	if err != nil || len(losses) == 0 {
 		return nil, err
 	}

@@ -45,7 +45,8 @@ func PlanReplicationChange(ctx context.Context, cl *kgo.Client, topics []string,
 	}
 	for _, topic := range topics {
 		if _, found := slices.BinarySearch(known, topic); !found {
-			return nil, admin.Cannot("change the replication factor of topic "+topic, kerr.UnknownTopicOrPartition, "")
+			err := cmp.Or(admin.LookUpTopic(ctx, cl, topic), error(kerr.UnknownTopicOrPartition))
+			return nil, admin.ToDescribe.Topic(topic).Cannot("change the replication factor of topic", err, "")
 		}
 	}
 	c := &ReplicationChange{Topics: topics, factor: factor, before: before}
@@ -94,7 +95,7 @@ func (m *replicaMap) topics() (names []string) {
 func (c *ReplicationChange) warnOfMinISR(ctx context.Context, adm *kadm.Client, topics []string) error {
 	described, err := adm.DescribeTopicConfigs(ctx, topics...)
 	if err != nil {
-		return admin.ToDescribeConfigs.Cannot("read min.insync.replicas", err, "")
+		return admin.ToDescribeConfigs.Topic(topics...).Cannot("read min.insync.replicas of topic", err, "")
 	}
 	admin.Sort(described, func(a, b kadm.ResourceConfig) int { return strings.Compare(a.Name, b.Name) })
 	for _, r := range described {
