@@ -60,6 +60,9 @@ func TestAProxiedCallerNeedsTheSecretToActAsANode(t *testing.T) {
 		if s.hello("10.0.0.1:9092", siteSecret, sendHeader) == nil {
 			t.Error("the other listener takes a header too")
 		}
+		if strings.Contains(s.logged(), "names=[listener.name.controller.ottla.proxy") {
+			t.Error("the node says that the listener's setting has no effect")
+		}
 	})
 }
 

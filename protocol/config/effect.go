@@ -15,6 +15,7 @@ var (
 	// perListener can be set for one listener, as the settings of TLS and SASL can.
 	perListener = []string{
 		"connections.max.reauth.ms", "connection.failed.authentication.delay.ms", "ottla.ssl.key.location",
+		"ottla.proxy.protocol.peers",
 	}
 	// clusterOnly describe the cluster as a whole: the active controller ignores a value that is
 	// set for one broker.
