@@ -14,18 +14,15 @@ const proxyPeersKey = "ottla.proxy.protocol.peers"
 func readProxyPeers(plan listener.Plan, properties map[string]string) (map[string][]netip.Prefix, error) {
 	peers := map[string][]netip.Prefix{}
 	for _, l := range plan.Listeners {
-		key := l.Prefix() + proxyPeersKey
-		if _, isSet := properties[key]; !isSet {
-			key = proxyPeersKey
-		}
-		for entry := range strings.SplitSeq(properties[key], ",") {
+		value, _ := l.Lookup(properties)(proxyPeersKey)
+		for entry := range strings.SplitSeq(value, ",") {
 			if entry = strings.TrimSpace(entry); entry == "" {
 				continue
 			}
 			addresses, ok := parseAddressRange(entry)
 			if !ok {
-				return nil, config.Refuse(key, properties[key],
-					"%q is neither an IP address nor a CIDR range: write it like 10.0.0.5 or 10.0.0.0/24", entry)
+				return nil, config.Refuse(proxyPeersKey, value, "listener %s: %q is neither an IP address nor a CIDR "+
+					"range: write it like 10.0.0.5 or 10.0.0.0/24", l.Name, entry)
 			}
 			peers[l.Name] = append(peers[l.Name], addresses)
 		}
