@@ -79,11 +79,11 @@ func checkShareFetch(req *kmsg.ShareFetchRequest) error {
 	return nil
 }
 
-// shareFetchLimits bounds what the client asks for by fetch.max.bytes and by its quota.
+// shareFetchLimits bounds what the client asks for by fetch.max.bytes, its quota and the rates of teams.
 func (r *request) shareFetchLimits(req *kmsg.ShareFetchRequest) *sharefetch.Fetch {
 	img := r.Controller.Image()
 	maxBytes := max(0, min(int(req.MaxBytes), r.limitsOf(img).fetchMaxBytes))
-	maxBytes = r.mostBytes(r.call, img, maxBytes)
+	maxBytes = r.mostShareBytesForTeams(img, req, r.mostBytes(r.call, img, maxBytes))
 	if quotas := img.Quotas(); quotas.Any(quota.ConsumerBytes) && !isNode(r.call) {
 		_, denied := r.Quotas.Ask(quotas, quota.ConsumerBytes, r.principal().Name, r.call.ClientID, 0, time.Now())
 		if denied {

@@ -6,7 +6,10 @@ package handlers
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/controller/image"
+	"ottla/internal/base/nullable"
 	"ottla/internal/base/usage"
 	"ottla/internal/meta/team"
 	"ottla/protocol"
@@ -98,4 +101,29 @@ func (f *fetchCall) limitForTeams() {
 			}
 		})
 	}
+}
+
+// mostShareBytesForTeams is limitForTeams for a ShareFetch, which acquires nothing while a team is beyond its rate. A
+// request need not repeat the topics of its session, so the group's team counts too.
+func (r *request) mostShareBytesForTeams(img *image.Image, req *kmsg.ShareFetchRequest, maxBytes int) int {
+	if !img.Teams().LimitsFetches() || isNode(r.call) {
+		return maxBytes
+	}
+	limit := func(t *team.Team) {
+		if t == nil || t.FetchRate == 0 {
+			return
+		}
+		maxBytes = int(min(int64(maxBytes), t.FetchRate))
+		if wait := r.Quotas.UseForTeam(quota.ConsumerBytes, t.Name, float64(t.FetchRate), 0, time.Now()); wait > 0 {
+			maxBytes = 0
+			pause(r.call, min(wait, time.Second)) // the answer comes at once, and the client must not spin
+		}
+	}
+	limit(img.Teams().OfName(nullable.OrEmpty(req.GroupID)))
+	for _, asked := range req.Topics {
+		if t := img.TopicByID(asked.TopicID); t != nil {
+			limit(img.TeamOf(t))
+		}
+	}
+	return maxBytes
 }
