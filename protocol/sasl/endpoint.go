@@ -41,11 +41,16 @@ func newEndpoint(set *settings, name string, module map[string]string) *endpoint
 		set.fail("%s must be an https, http or file URL", name)
 		return nil
 	}
-	java := jvm.Parse(set.JavaOptions)
-	if allowed, restricted := java[jvm.AllowedURLs]; restricted && !isListed(u, allowed) {
+	if allowed, restricted := jvm.Parse(set.JavaOptions)[jvm.AllowedURLs]; restricted && !isListed(u, allowed) {
 		set.fail("%s is not among the URLs in -D%s", name, jvm.AllowedURLs)
 		return nil
 	}
+	return openEndpoint(set, name, u, module)
+}
+
+// openEndpoint is newEndpoint for a URL that the caller has checked. It returns nil after set.fail.
+func openEndpoint(set *settings, name string, u *url.URL, module map[string]string) *endpoint {
+	java := jvm.Parse(set.JavaOptions)
 	e := &endpoint{url: u, timeout: endpointTimeout}
 	e.transport = &http.Transport{Proxy: java.Proxy, DisableKeepAlives: true}
 	logger := set.Logger.With("listener", set.Listener, "setting", name)
@@ -187,11 +192,16 @@ func (e *endpoint) describe(err error) error {
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err
 	}
+	return fmt.Errorf("%s://%s%s: %w", e.url.Scheme, e.url.Host, e.url.Path, adviseOnTrust(err))
+}
+
+// adviseOnTrust adds the remedy to the error for an unknown certificate authority.
+func adviseOnTrust(err error) error {
 	if _, untrusted := errors.AsType[x509.UnknownAuthorityError](err); untrusted {
-		err = fmt.Errorf("%w: name its authority in the ssl.truststore.location option of the OAUTHBEARER "+
+		return fmt.Errorf("%w: name its authority in the ssl.truststore.location option of the OAUTHBEARER "+
 			"login module, or with -D%s in KAFKA_OPTS", err, jvm.TrustStore)
 	}
-	return fmt.Errorf("%s://%s%s: %w", e.url.Scheme, e.url.Host, e.url.Path, err)
+	return err
 }
 
 func readBounded(r io.Reader) ([]byte, error) {

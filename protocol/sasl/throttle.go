@@ -1,6 +1,8 @@
 package sasl
 
 import (
+	"cmp"
+	"context"
 	"hash/maphash"
 	"net/netip"
 	"slices"
@@ -74,6 +76,20 @@ type turn struct {
 	budget  *budget
 	paidOff *time.Time    // the field of budget that pays
 	debt    time.Duration // including this attempt
+}
+
+// Attempt throttles a check that knows no user beforehand. The error is that of check or ctx, or a *Failure if the
+// address has failed so often that check was not called.
+func (t *Throttle) Attempt(ctx context.Context, from netip.AddrPort, check func() error) error {
+	var cause error
+	err := t.attempt(caller{from, waitOn(ctx)}, "", 0, func() *Failure {
+		cause = check()
+		if cause != nil {
+			return failure(InvalidCredentials, "", "%v", cause)
+		}
+		return nil
+	})
+	return cmp.Or(cause, err)
 }
 
 // attempt calls check when it is the caller's turn, and charges the caller if check fails.
