@@ -11,9 +11,11 @@ import (
 
 	"ottla/internal/base/lru"
 	"ottla/internal/base/mem"
+	"ottla/internal/console/sso"
 	"ottla/internal/httpserver"
 	"ottla/internal/registry/client"
 	"ottla/protocol"
+	"ottla/protocol/audit"
 )
 
 // Options configures a Console.
@@ -31,6 +33,9 @@ type Options struct {
 	Users           Users // nil: there is no login, and everyone is the anonymous user
 	PlaintextLogin  bool  // other hosts may log in without HTTPS
 	SessionLifetime time.Duration
+
+	SSO   *sso.Provider // nil: no single sign-on; it needs Users
+	Audit *audit.Log    // for the failures of single sign-on; may be nil
 
 	Logger *slog.Logger
 }
@@ -92,6 +97,8 @@ func New(o Options) *Console {
 	}
 	c.handle("GET "+loginPath, showLogin)
 	c.handle("POST "+loginPath, logIn)
+	c.handle("GET "+ssoPath, withSSO(beginSSO))
+	c.handle("GET "+callbackPath, withSSO(finishSSO))
 	c.handle("POST "+Prefix+"logout", logOut)
 	c.handle("/", func(r *request) error { return notFound("The console has no such page.") })
 	c.mux.Handle("GET "+Prefix+"{$}", http.RedirectHandler("/", http.StatusSeeOther))

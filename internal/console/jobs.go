@@ -70,14 +70,15 @@ func (r *request) startJob(key, target, text string, work func(jobRun) (string, 
 		own := []kgo.Opt{kgo.SeedBrokers(seeds.Addresses...), kgo.WithContext(ctx), kgo.RetryTimeout(jobRetries)}
 		return kgo.NewClient(slices.Concat(seeds.Options, own, extra)...)
 	}}
-	j := &job{owner: r.caller.Principal, cancel: cancel, ended: make(chan struct{}), status: jobStatus{Text: text}}
+	owner := r.caller.Principal.WithoutGroups() // the groups of a session can change
+	j := &job{owner: owner, cancel: cancel, ended: make(chan struct{}), status: jobStatus{Text: text}}
 	run.report = func(s jobStatus) {
 		js.mu.Lock()
 		defer js.mu.Unlock()
 		j.status, j.status.at = s, time.Now()
 	}
-	var revoked func() bool
-	if users := r.console.Users; users != nil {
+	revoked := r.revoked
+	if users := r.console.Users; users != nil && revoked == nil {
 		revoked = users.Revoked(j.owner)
 	}
 	err := js.add(key, j, func() {
@@ -102,7 +103,8 @@ func (r *request) startJob(key, target, text string, work func(jobRun) (string, 
 }
 
 var errRevoked = newProblem(http.StatusForbidden, "The operation was stopped",
-	"The password of the user who started it has been changed or deleted.", "Start it again to finish it.")
+	"The password of the user who started it has been changed or deleted, or their single sign-on has ended or "+
+		"has other groups.", "Start it again to finish it.")
 
 // perform runs work, and calls cancel once revoked, which may be nil, reports true.
 func (run jobRun) perform(work func(jobRun) (string, error), revoked func() bool, cancel func()) (_ string, err error) {
@@ -191,7 +193,8 @@ func (r *request) jobStatus(key string) *jobStatus {
 	js.mu.Lock()
 	defer js.mu.Unlock()
 	j := js.byKey[key]
-	if j == nil || j.owner != r.caller.Principal || j.status.Finished && time.Since(j.status.at) > outcomeLifetime {
+	user := r.caller.Principal.WithoutGroups()
+	if j == nil || j.owner != user || j.status.Finished && time.Since(j.status.at) > outcomeLifetime {
 		return nil
 	}
 	return new(j.status)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"strings"
 	"time"
 
+	"ottla/internal/console/sso"
 	"ottla/protocol"
 )
 
@@ -32,6 +32,8 @@ type Login struct {
 	Principal protocol.Principal
 	Expires   time.Time   // zero if the credentials do not expire
 	Revoked   func() bool // reports whether the password has been changed or deleted since; may be nil
+
+	sso *sso.Session // of a single sign-on; it has the current groups, and can end before Expires
 }
 
 const (
@@ -47,6 +49,9 @@ func (r *request) authenticate() bool {
 	}
 	if r.mayCarryCredentials() {
 		if login, ok := r.console.sessions.find(r.cookie("session"), time.Now()); ok {
+			if login.sso != nil {
+				return r.resumeSSO(login.sso)
+			}
 			r.caller.Principal, r.session, r.revoked = login.Principal, true, login.Revoked
 			return true
 		}
@@ -80,12 +85,15 @@ func showLogin(r *request) error {
 		http.Redirect(r.w, r.http, "/", http.StatusSeeOther)
 		return nil
 	}
-	secure := url.URL{Scheme: "https", Host: r.http.Host, Path: loginPath, RawQuery: r.http.URL.RawQuery}
+	form, ssoURL := link(loginPath, "next", r.arg("next")), ""
+	if r.console.SSO != nil {
+		ssoURL = link(ssoPath, "next", r.arg("next"))
+	}
 	return r.render(page{Template: "login", Title: "Log in", Data: struct {
 		LoginMethods
-		Exposed   bool
-		SecureURL string
-	}{r.console.Users.Methods(), !r.mayCarryCredentials(), secure.String()}})
+		Exposed                    bool
+		FormURL, SecureURL, SSOURL string
+	}{r.console.Users.Methods(), !r.mayCarryCredentials(), form, "https://" + r.http.Host + form, ssoURL}})
 }
 
 func logIn(r *request) error {
@@ -97,6 +105,12 @@ func logIn(r *request) error {
 		r.problem = describeError(err)
 		return showLogin(r)
 	}
+	r.startSession(login)
+	return nil
+}
+
+// startSession replaces the browser's session, and sends it to the page that it had asked for.
+func (r *request) startSession(login Login) {
 	now := time.Now()
 	if latest := now.Add(r.console.SessionLifetime); login.Expires.IsZero() || login.Expires.After(latest) {
 		login.Expires = latest
@@ -104,7 +118,6 @@ func logIn(r *request) error {
 	r.console.sessions.remove(r.cookie("session"))
 	r.setCookie("session", r.console.sessions.add(login, now), login.Expires.Sub(now))
 	http.Redirect(r.w, r.http, ownPage(r.arg("next")), http.StatusSeeOther)
-	return nil
 }
 
 func (r *request) checkCredentials() (Login, error) {

@@ -48,13 +48,15 @@ type request struct {
 	hops       int // how often handOn has redirected the form
 	caller     Caller
 	session    bool             // the caller has logged in on the login page
-	revoked    func() bool      // reports whether the caller's password has been changed or deleted since; may be nil
+	revoked    func() bool      // reports whether the caller's password or single sign-on has changed since; may be nil
 	form       *httpserver.Hold // nil until readForm
 	notice     string           // what the previous action did
 	problem    *problem         // why this action failed
 	incomplete *problem         // why a list lacks entries; see tolerate
 	seen       []string         // for seenField
 	outcome    outcome          // of this action
+
+	proxyEndsTLS bool // the browser uses HTTPS, although the request has no Origin header that says so
 }
 
 func (c *Console) newRequest(w http.ResponseWriter, r *http.Request) *request {
@@ -270,7 +272,7 @@ func (r *request) cookie(kind string) string {
 
 // setCookie deletes the cookie if lifetime is negative.
 func (r *request) setCookie(kind, value string, lifetime time.Duration) {
-	proxyEndsTLS := strings.HasPrefix(r.http.Header.Get("Origin"), "https://")
+	proxyEndsTLS := r.proxyEndsTLS || strings.HasPrefix(r.http.Header.Get("Origin"), "https://")
 	http.SetCookie(r.w, &http.Cookie{
 		Name: r.cookieName(kind), Value: value, Path: "/", MaxAge: int(lifetime.Seconds()),
 		HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: r.http.TLS != nil || proxyEndsTLS,

@@ -66,6 +66,7 @@ func (n *Node) openConsole(context.Context) error {
 	}
 	if g := n.http.guard; g != nil {
 		o.Users, o.PlaintextLogin = consoleUsers{g.Users.Load(), n.metadata}, g.PlaintextLogin
+		o.SSO, o.Audit = n.security.sso, n.host.Audit
 	} else if !n.http.onLoopback() && !o.ReadOnly {
 		n.Logger.Warn("the console gives everyone who can reach it full control of the cluster, because "+consoleKey+
 			" is on and the node has no security", "address", n.HTTPAddr().String())

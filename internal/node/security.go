@@ -10,6 +10,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/membership"
+	"ottla/internal/console/sso"
 	"ottla/internal/node/keystores"
 	"ottla/protocol"
 	"ottla/protocol/audit"
@@ -26,7 +27,8 @@ type security struct {
 	keys   *keystores.Set
 	stores map[string]*certs.Store // those of keys, by listener name
 	logins sasl.Servers
-	users  []string // the SASL users as which this node logs in to others
+	sso    *sso.Provider // nil unless the console has single sign-on
+	users  []string      // the SASL users as which this node logs in to others
 	audit  *audit.Log
 	read   map[string]bool // the properties that the SASL servers and clients have read
 
@@ -62,6 +64,9 @@ func (n *Node) openSecurity(ctx context.Context) (err error) {
 		}
 	}
 	if err := n.openRoutes(); err != nil {
+		return err
+	}
+	if err := n.prepareSSO(); err != nil {
 		return err
 	}
 	n.warnUnusedLoginSettings()
