@@ -75,3 +75,23 @@ func TestHealthComparesAccessRulesByFingerprintsThatNeedTheSecret(t *testing.T) 
 		}
 	}
 }
+
+func TestAnotherIssuerOrGroupsClaimIsLaxerAndNoneIsNot(t *testing.T) {
+	old := Of(Values{oidcIssuer: "https://a", config.GroupsClaim: "roles"}, nil)
+	for want, static := range map[string]Values{
+		"":                 {config.GroupsClaim: ""},
+		config.GroupsClaim: {oidcIssuer: "https://a"},
+		oidcIssuer:         {oidcIssuer: "https://b", config.GroupsClaim: "roles"},
+		subjectClaim:       {oidcIssuer: "https://a", config.GroupsClaim: "roles", subjectClaim: "email"},
+	} {
+		var laxer string
+		for _, s := range All {
+			if s.Laxer(Of(static, nil)[s.Name], old[s.Name]) {
+				laxer += s.Name
+			}
+		}
+		if laxer != want {
+			t.Errorf("%v is laxer in %q", static, laxer)
+		}
+	}
+}

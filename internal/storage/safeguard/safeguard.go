@@ -63,6 +63,9 @@ func addListeners(all Values, static map[string]string, listeners []listener.Lis
 			kerberos = append(kerberos, setting(kerberosRules))
 		}
 	}
+	if all[oidcIssuer] != "" && len(claims) == 0 { // the console names its users by the same claim
+		claims = append(claims, config.Values{Static: static}.String(subjectClaim))
+	}
 	all[anonymousListener], all[unencryptedListener] = strconv.FormatBool(anonymous), strconv.FormatBool(unencrypted)
 	for name, values := range map[string][]string{mappingRules: rules, subjectClaim: claims, kerberosRules: kerberos} {
 		slices.Sort(values)

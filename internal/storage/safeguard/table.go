@@ -81,6 +81,8 @@ var All = []Safeguard{
 	{Name: "ottla.http.plaintext.login", Kind: Entrance, laxer: unless("false")},
 	{Name: "ottla.console", Kind: Entrance, laxer: unless("off")},
 	{Name: "ottla.console.read.only", Kind: Entrance, laxer: unless("true")},
+	{Name: oidcIssuer, Kind: Entrance, laxer: trustsAnother},
+	{Name: config.GroupsClaim, Kind: Entrance, laxer: trustsAnother},
 	{Name: "ottla.registry", Kind: Entrance, laxer: unless("off")},
 	{Name: "ottla.rest", Kind: Entrance, laxer: unless("off")},
 	{Name: "ottla.sqs", Kind: Entrance, laxer: unless("off")},
@@ -102,6 +104,7 @@ const (
 	mappingRules  = "ssl.principal.mapping.rules"
 	kerberosRules = "sasl.kerberos.principal.to.local.rules"
 	subjectClaim  = "sasl.oauthbearer.sub.claim.name"
+	oidcIssuer    = "ottla.console.oidc.issuer"
 )
 
 // lower compares limits, of which a negative one is none.
@@ -142,5 +145,8 @@ func split(list, separator string) (elements []string) {
 
 // differs compares rules that name users, by which a client could become another user. Empty means not in use.
 func differs(value, than string) bool { return value != "" && than != "" && value != than }
+
+// trustsAnother compares sources of users or groups. Empty trusts none.
+func trustsAnother(value, than string) bool { return value != "" && value != than }
 
 func never(_, _ string) bool { return false }
