@@ -15,7 +15,7 @@ export GOFLAGS := $(strip $(BUILD_FLAGS) $(shell $(GO) env GOFLAGS 2>/dev/null) 
 UNITS = $$($(GO) list ./... | grep -v /integration/)
 
 .PHONY: run demo cluster build test test-slow check lint lint-packages api race race-unit verify fuzz
-.PHONY: install uninstall portable cross cross-vet arm64 docs dist image-root browser deploy kubernetes diskless
+.PHONY: install uninstall portable cross cross-vet arm64 docs dist image-root browser keycloak deploy kubernetes diskless
 .PHONY: histories sim operator sabotage clients franz-go faults skew storage tables mirror hostile soak gates microbench bench generate
 
 run: build
@@ -100,7 +100,7 @@ check: lint test
 
 # Format, vet and staticcheck, over the suites behind build tags too. The node's failpoint files are checked without
 # their package, for which that tag would compile nearly everything a second time. `make faults` builds the whole.
-SUITE_TAGS := api,browser,clients,deploy,emulated,faults,franzgo,gates,hostile,mirror,skew,soak,storage,tables
+SUITE_TAGS := api,browser,clients,deploy,emulated,faults,franzgo,gates,hostile,keycloak,mirror,skew,soak,storage,tables
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt-ed:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet -tags $(SUITE_TAGS) ./...
@@ -183,6 +183,11 @@ clients: build
 # The console in headless Chromium, on three nodes (needs chromium). SCREENSHOTS=DIR saves a picture of every page.
 browser: build
 	$(GO) test -v -vet=off -count=1 -timeout 15m -tags browser ./integration/browser
+
+# Single sign-on and teams with a real Keycloak: the console, Kafka's Java clients and tools, and librdkafka (needs a
+# JDK, Maven, Python and chromium).
+keycloak: build
+	$(GO) test -v -vet=off -count=1 -timeout 20m -tags keycloak ./integration/keycloak
 
 # The packages, the image, the Compose files, the Helm chart, the dashboard and the alerts (needs root, and the programs
 # that `.ci/install verify` installs).

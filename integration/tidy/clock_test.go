@@ -12,7 +12,7 @@ import (
 )
 
 // longSuite matches the build constraint of a suite that runs in `make verify` and not in CI.
-var longSuite = regexp.MustCompile(`^//go:build (browser|clients|deploy|emulated|faults|hostile|mirror|sabotage|skew|soak|storage)\b`)
+var longSuite = regexp.MustCompile(`^//go:build (browser|clients|deploy|emulated|faults|hostile|keycloak|mirror|sabotage|skew|soak|storage)\b`)
 
 // A test that CI runs may sleep or measure elapsed time only inside a synctest bubble, where time
 // is virtual. Outside one, a generous deadline may turn a hang into a failure, and that is all.
