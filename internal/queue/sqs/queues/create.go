@@ -146,6 +146,9 @@ func (d *Directory) newQueueEdit(c *api.Call, img *image.Image, name string) *ed
 
 func checkName(img *image.Image, name string, fifo bool) error {
 	stem, hasSuffix := strings.CutSuffix(name, fifoSuffix)
+	if of := img.Teams().OfName(stem); of != nil && stem != of.Prefix {
+		stem = stem[len(of.Prefix):] // SQS has no dots in names, but a team's prefix may have some
+	}
 	valid := stem != "" && len(name) <= maxNameLength && strings.Trim(stem, nameCharacters) == "" && hasSuffix == fifo
 	switch {
 	case !valid && fifo:
