@@ -69,6 +69,11 @@ func (c *Call) require(op protocol.Operation, subject string) error {
 	if on != protocol.Cluster {
 		resource = "the topic " + on.Name
 	}
+	// A subject with one of Team.SubjectPrefixes does not give its team away, so the refusal must not either.
+	_, name := api.SplitSubject(subject)
+	if on != protocol.Cluster && !strings.HasPrefix(name, on.Name) && !c.mayRead(subject) {
+		resource = "the topic whose name is the prefix of the subject's team, followed by " + name
+	}
 	return api.Errorf(api.Forbidden, "%s needs the permission %s on %s.", what, op.Name(), resource)
 }
 
