@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/controller/record"
 	"ottla/internal/meta/team"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -60,7 +61,13 @@ func (c *privateCall) changeUserGroup(change *team.GroupChange) (any, error) {
 	return c.decideForTeams(team.Decision{Group: change})
 }
 
+// decideForTeams checks the level itself, because a controller of 1.0 would take the envelope for a mirror's.
 func (c *privateCall) decideForTeams(d team.Decision) (any, error) {
+	if level := c.Controller.Image().MetadataLevel(); level < record.LevelOfTeams {
+		return nil, protocol.Errorf(kerr.UnsupportedVersion, "A team or a group of users requires level %d of %s, but the "+
+			"cluster is at level %d. Upgrade all nodes, then run `ottla cluster finalize`.",
+			record.LevelOfTeams, record.Feature, level)
+	}
 	return answerLater(c, defaultTimeout, func(done func(kmsg.Response, error)) {
 		c.Controller.Submit(c.caller(), d.Envelope(), done)
 	}, func(_ kmsg.Response, err error) (any, error) { return team.Answer{}, err })
