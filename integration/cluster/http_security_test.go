@@ -91,8 +91,8 @@ var plainUsers = map[string]string{
 		`required username="admin" password="admin-canary" user_admin="admin-canary" user_nobody="nobody-canary";`,
 }
 
-// tokenIssuer returns the settings for OAUTHBEARER, and a token for a user.
-func tokenIssuer(t *testing.T, user string) (properties map[string]string, token string) {
+// tokenIssuer returns the settings for OAUTHBEARER, and a token for a user who is in some groups.
+func tokenIssuer(t *testing.T, user string, groups ...string) (properties map[string]string, token string) {
 	check := func(err error) {
 		if err != nil {
 			t.Fatal(err)
@@ -106,8 +106,13 @@ func tokenIssuer(t *testing.T, user string) (properties map[string]string, token
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: private}, nil)
 	check(err)
 	now := time.Now().Unix()
-	claims := fmt.Appendf(nil, `{"sub":%q,"iss":"issuer","aud":"ottla","iat":%d,"exp":%d}`, user, now, now+3600)
-	signed, err := signer.Sign(claims)
+	claims := map[string]any{"sub": user, "iss": "issuer", "aud": "ottla", "iat": now, "exp": now + 3600}
+	if len(groups) > 0 {
+		claims["groups"] = groups
+	}
+	payload, err := json.Marshal(claims)
+	check(err)
+	signed, err := signer.Sign(payload)
 	check(err)
 	token, err = signed.CompactSerialize()
 	check(err)
