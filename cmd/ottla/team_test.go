@@ -30,13 +30,15 @@ func TestTeamsAndGroupsAreListedChangedAndDeleted(t *testing.T) {
 	t.Parallel()
 	b := startSecuredBroker(t)
 	alice, bob := newQueueUser(b, "alice"), newQueueUser(b, "bob")
-	b.admin("team create payments --prefix pay. --owner Group:payments --max-partitions 5 --max-bytes 2GB --rule retention.ms<=7d")
+	b.admin(
+		"team create payments --prefix pay. --owner Group:payments --max-partitions 5 --max-bytes 2GB --rule retention.ms<=7d")
 	b.admin("team create shipping --owner bob")
 	b.fails("overlaps the prefix pay.", b.asAdmin("team create other --prefix pay.eu.")...)
 	expectInOrder(t, b.admin("user group add payments alice User:carol"), "added 2 users to group payments")
 	alice.does("topic create pay.orders -p 2")
 
-	expectInOrder(t, b.admin("team list"), "payments pay. Group:payments 1 2 5", "2 GB", "shipping shipping. User:bob 0 0 1000")
+	expectInOrder(t, b.admin("team list"), "payments pay. Group:payments 1 2 5", "2 GB",
+		"shipping shipping. User:bob 0 0 1000")
 	expectInOrder(t, b.admin("team list -o json"), `"max_bytes": 2000000000`, `"Group:payments"`)
 	expectNone(t, bob.does("team list"), "pay")
 	expectInOrder(t, alice.does("team describe payments"),
@@ -46,11 +48,13 @@ func TestTeamsAndGroupsAreListedChangedAndDeleted(t *testing.T) {
 		alice.isDenied(line)
 	}
 
-	altered := b.admin("team alter payments --max-partitions 6 --max-bytes 0 --rule retention.ms<=30d --subject-prefix com.acme.")
+	altered := b.admin(
+		"team alter payments --max-partitions 6 --max-bytes 0 --rule retention.ms<=30d --subject-prefix com.acme.")
 	expectInOrder(t, altered, "subjects com.acme.", "partitions 2 of 6", "rule retention.ms<=2592000000")
 	expectNone(t, altered, "604800000", "GB")
 	b.fails("nothing was changed", b.asAdmin("team alter payments --remove-owner nobody")...)
-	expectNone(t, b.admin("team alter payments --remove-rule retention.ms --remove-subject-prefix com.acme."), "retention", "acme")
+	expectNone(t, b.admin("team alter payments --remove-rule retention.ms --remove-subject-prefix com.acme."),
+		"retention", "acme")
 
 	alice.does("user group add pay.readers bob")
 	alice.does("acl allow Group:pay.readers read topic/pay.*")
@@ -155,7 +159,8 @@ func TestPruningStaysInsideOneTeamOrOutsideAll(t *testing.T) {
 		for _, name := range names {
 			had, has := strings.Count(before, name), strings.Count(after, name)
 			if name == gone && (had == 0 || has > 0) || name != gone && has != had {
-				t.Errorf("pruning %s: the export has %s %d times, and had it %d times:\n%s\n%s", gone, name, has, had, report, after)
+				t.Errorf("pruning %s: the export has %s %d times, and had it %d times:\n%s\n%s", gone, name, has,
+					had, report, after)
 			}
 		}
 		before = after

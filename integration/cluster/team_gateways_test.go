@@ -263,7 +263,8 @@ func TestSQSActionsForAnOwnerAMemberAndANeighbour(t *testing.T) {
 		{"DeleteMessageBatch", jobs + `,"Entries":[{"Id":"a",HANDLE}]`, forTheTeam, ""},
 		{"PurgeQueue", jobs, forTheTeam, ""},
 		{"DeleteQueue", jobs, forOwner, ""},
-		{"StartMessageMoveTask", `"SourceArn":"` + arn + `pay.failed","DestinationArn":"` + arn + `ship.parcels"`, forNobody, ""},
+		{"StartMessageMoveTask", `"SourceArn":"` + arn + `pay.failed","DestinationArn":"` + arn + `ship.parcels"`,
+			forNobody, ""},
 		{"StartMessageMoveTask", `"SourceArn":"` + arn + `pay.failed"`, "200 - 403", "TaskHandle"},
 		{"ListMessageMoveTasks", `"SourceArn":"` + arn + `pay.failed"`, forTheTeam, "pay.failed"},
 		{"CancelMessageMoveTask", taskHandle, "- - 403", ""},
@@ -299,7 +300,8 @@ func TestIcebergRoutesForAnOwnerAMemberAndANeighbour(t *testing.T) {
 	// The catalog's own token stands for its user, with the groups that list the user.
 	s.checkRows(func(user, request, _ string) (int, string) {
 		_, answer := s.do(http.DefaultClient, s.newRequest("POST /iceberg/v1/oauth/tokens",
-			"grant_type=client_credentials&client_secret=pw&client_id="+user, "Content-Type", "application/x-www-form-urlencoded"))
+			"grant_type=client_credentials&client_secret=pw&client_id="+user, "Content-Type",
+			"application/x-www-form-urlencoded"))
 		var issued struct {
 			Token string `json:"access_token"`
 		}

@@ -64,7 +64,8 @@ func startTeamSite(t *testing.T) *teamSite {
 	s := &teamSite{httpNode: &httpNode{Node: n.Node, t: t}, token: token}
 	s.admin, s.owner = s.client("admin"), s.client("owner")
 	for _, created := range []team.Team{
-		{Name: "payments", Prefix: "pay.", SubjectPrefixes: []string{"com.acme.", "acme/"}, Owners: []string{"Group:payments"}},
+		{Name: "payments", Prefix: "pay.", SubjectPrefixes: []string{"com.acme.", "acme/"},
+			Owners: []string{"Group:payments"}},
 		{Name: "shipping", Prefix: "ship.", Owners: []string{"User:neighbour"}},
 	} {
 		s.check(accessadmin.ChangeTeam(t.Context(), s.admin, team.TeamChange{To: &created}))
@@ -228,7 +229,8 @@ func visibleText(page string) string {
 func (s *teamSite) newRequest(request, body string, headers ...string) *http.Request {
 	s.t.Helper()
 	method, path, _ := strings.Cut(request, " ")
-	req, err := http.NewRequestWithContext(s.t.Context(), method, "http://"+s.HTTPAddr().String()+path, strings.NewReader(body))
+	req, err := http.NewRequestWithContext(s.t.Context(), method, "http://"+s.HTTPAddr().String()+path,
+		strings.NewReader(body))
 	s.check(err)
 	for i := 0; i < len(headers); i += 2 {
 		req.Header.Set(headers[i], headers[i+1])

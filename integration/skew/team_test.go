@@ -102,13 +102,15 @@ func TestTeamsAndGroupsBeginOnceTheUpgradeIsFinalized(t *testing.T) {
 		t.Fatal(err, created)
 	}
 
-	create := strings.Fields("team create payments --prefix pay. --owner Group:payments --max-partitions 3 --rule partitions<=2")
+	create := strings.Fields(
+		"team create payments --prefix pay. --owner Group:payments --max-partitions 3 --rule partitions<=2")
 	a.ottla(now, 1, "upgrade all brokers first", create...)
 	switchTo(nodes, old, now, func(n *node) {
 		n.awaitHealth(now)
 		cl := n.client() // the command may ask any broker, and this one is upgraded for sure
 		defer cl.Close()
-		err := accessadmin.ChangeTeam(t.Context(), cl.SeedBrokers()[0], team.TeamChange{To: &team.Team{Name: "a", Prefix: "a."}})
+		change := team.TeamChange{To: &team.Team{Name: "a", Prefix: "a."}}
+		err := accessadmin.ChangeTeam(t.Context(), cl.SeedBrokers()[0], change)
 		if !strings.Contains(fmt.Sprint(err), "ottla cluster finalize") {
 			t.Errorf("a team before finalization: %v", err)
 		}

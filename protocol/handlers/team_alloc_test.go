@@ -62,7 +62,8 @@ func (s teamSetup) records() []*record.Record {
 		}
 		if i < s.teams {
 			records = append(records, image.Empty().TeamRecords(name, &team.Team{
-				Name: name, Prefix: name + ".", Owners: []string{owner}, MaxBytes: s.limit, ProduceRate: s.limit, FetchRate: s.limit,
+				Name: name, Prefix: name + ".", Owners: []string{owner}, MaxBytes: s.limit, ProduceRate: s.limit,
+				FetchRate: s.limit,
 			})...)
 			records = append(records,
 				image.Empty().UserGroupRecords(team.Group{Name: fmt.Sprint("group", i), Members: []string{member}})...)
