@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -113,31 +114,37 @@ func fileWith(names ...string) string {
 }
 
 func TestAnExportRebuildsTheTeams(t *testing.T) {
+	t.Parallel()
 	old, empty := startSecuredBroker(t), startSecuredBroker(t)
 	login, err := readClientProperties(filepath.Join(empty.dir, "admin.properties"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("PASSWORD_ADMIN", login.Password)
-	t.Setenv("PASSWORD_PAY_A", "first-secret")
-	t.Setenv("PASSWORD_OUTSIDE", "first-secret")
+	adminPassword := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(adminPassword, []byte(login.Password), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	// A parallel test cannot set the variables that an export names.
+	withFiles := strings.NewReplacer("password-env: PASSWORD_ADMIN", "password-file: "+adminPassword,
+		"password-env: PASSWORD_PAY_A", "password-file: first",
+		"password-env: PASSWORD_OUTSIDE", "password-file: first").Replace
 	old.admin(applying(t, fileOfTeams+fileWith("pay.a", "outside")))
 	old.admin("user group add payments pay.a")
 	old.admin("config set cluster ottla.topic.rules=partitions<=8")
 
 	exported := old.must(old.asAdmin("export")...)
 	expectInOrder(t, exported, "partitions<=8", "teams:", "com.acme.", "retention.ms<=604800000", "user-groups:", "payments")
-	empty.admin(applying(t, exported))
+	empty.admin(applying(t, withFiles(exported)))
 	if again := empty.must(empty.asAdmin("export")...); again != exported {
 		t.Errorf("first:\n%s\nsecond:\n%s", exported, again)
 	}
-	expectInOrder(t, empty.admin(applying(t, exported)+" --prune"), "nothing to change")
+	expectInOrder(t, empty.admin(applying(t, withFiles(exported))+" --prune"), "nothing to change")
 
 	owner := queueUser{empty, "pay.a", "first-secret"}
 	own := empty.must(empty.as(owner.name, owner.password, "export")...)
 	expectInOrder(t, own, "topics:", "pay.a", "queues:", "pay.a-jobs", "acls:", "schemas:", "pay.a-value")
 	expectNone(t, own, "outside", "teams:", "cluster:")
-	expectInOrder(t, owner.does(applying(t, own)+" --prune"), "nothing to change")
+	expectInOrder(t, owner.does(applying(t, withFiles(own))+" --prune"), "nothing to change")
 }
 
 func TestPruningStaysInsideOneTeamOrOutsideAll(t *testing.T) {
