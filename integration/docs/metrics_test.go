@@ -22,6 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
+	"ottla/internal/admin/accessadmin"
+	"ottla/internal/meta/team"
 	"ottla/protocol/listener/certs"
 )
 
@@ -94,6 +96,8 @@ func scrapeUsedNode(t *testing.T) string {
 	failAPush(t, client, "orders")
 	mirrorANewNode(t, client)
 	commitATable(t, client)
+	payments := team.Team{Name: "payments", Prefix: "pay.", MaxBytes: 1e9}
+	must(t, accessadmin.ChangeTeam(t.Context(), client, team.TeamChange{To: &payments}))
 
 	queue, err := kgo.NewClient(kgo.SeedBrokers(node.ListenerAddr("PLAINTEXT").String()),
 		kgo.ShareGroup("shipping"), kgo.ConsumeTopics("orders"))
