@@ -10,8 +10,8 @@ import (
 // GroupType is the type of a principal that stands for the members of a group of users.
 const GroupType = "Group"
 
-// MaxGroupsBytes bounds a Groups. It holds the 200 ids that Microsoft Entra puts into a token at most.
-const MaxGroupsBytes = 16 << 10
+// MaxGroupsBytes bounds a Groups. It holds those of any token that fits into a Kafka client's login.
+const MaxGroupsBytes = 48 << 10
 
 // Groups is a set of names of user groups. It is a string, so that a Principal stays comparable: the sorted names,
 // with a zero byte before, between and after them. The empty string is the empty set.

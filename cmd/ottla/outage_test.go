@@ -153,6 +153,13 @@ const (
 // not listed runs its first example, and must say what became of its change.
 var outageCommands = map[string][2]string{
 	"acl list":             {"", "no authorizer"},
+	"acl who":              {"topic/orders", "no authorizer"},
+	"team list":            {"", "TEAM +PREFIX"},
+	"team describe":        {"payments", "cannot describe team payments"},
+	"team alter":           {"payments --max-bytes 1GB", "cannot describe team payments"},
+	"team delete":          {"payments", "cannot describe team payments"},
+	"user group list":      {"", "GROUP +USER"},
+	"user group remove":    {"payments bob", "nothing was changed"},
 	"apply":                {"-f testdata/one-topic.yaml", notDone},
 	"export":               {"", `^warning(?s:.*)ottla: cannot list`},
 	"cluster describe":     {"", `controller unknown(?s:.*)\nDEAD +broker,controller .* no answer`},

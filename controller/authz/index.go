@@ -18,7 +18,7 @@ type index struct {
 	teams  *team.Directory
 	owners map[*team.Team]*rules
 
-	mentioned     map[mention]bool // see mentions
+	mentioned     map[protocol.Principal]*mentions // see mentionsOf
 	mentionedOnce sync.Once
 }
 

@@ -4,7 +4,9 @@ package authz
 // of that may give them a right outside the team, or one that an ACL denies them.
 
 import (
+	"cmp"
 	"net/netip"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -52,27 +54,40 @@ func (x *index) owns(p protocol.Principal, t *team.Team) bool {
 	return x.owners[t].evaluate(&q) == allowed
 }
 
-// mention says that an ACL of a permission names a principal, on the resources of a team, or outside all teams.
-type mention struct {
-	principal  protocol.Principal
-	team       *team.Team
-	permission acl.Permission
+// mentions is where the ACLs name a principal.
+type mentions struct {
+	isAllowedOutside bool                // of all teams
+	deniedIn         map[*team.Team]bool // nil stands for outside all teams
 }
 
-// mentions reports whether there is such an ACL. The first call lists them all.
-func (x *index) mentions(p protocol.Principal, in *team.Team, permission acl.Permission) bool {
+// isDeniedBeyond reports whether a Deny names the principal anywhere but in a team, which may be nil for none.
+func (m *mentions) isDeniedBeyond(t *team.Team) bool {
+	return len(m.deniedIn) > 1 || (len(m.deniedIn) == 1 && (t == nil || !m.deniedIn[t]))
+}
+
+// mentionsOf lists the mentions of all principals at its first call.
+func (x *index) mentionsOf(p protocol.Principal) *mentions {
 	x.mentionedOnce.Do(func() {
-		x.mentioned = map[mention]bool{}
+		x.mentioned = map[protocol.Principal]*mentions{}
 		for pattern, entries := range x.source.Patterns() {
-			of := x.teams.OfPattern(pattern)
 			for _, e := range entries {
-				if e.Operation != protocol.OpIdempotentWrite { // Kafka's tools grant it to every producer
-					x.mentioned[mention{protocol.ParsePrincipal(e.Principal), of, e.Permission}] = true
-				}
+				x.noteMention(e, x.teams.OfPattern(pattern))
 			}
 		}
 	})
-	return x.mentioned[mention{p, in, permission}]
+	return cmp.Or(x.mentioned[p], &mentions{})
+}
+
+func (x *index) noteMention(e acl.Entry, in *team.Team) {
+	p := protocol.ParsePrincipal(e.Principal)
+	if x.mentioned[p] == nil {
+		x.mentioned[p] = &mentions{deniedIn: map[*team.Team]bool{}}
+	}
+	if m := x.mentioned[p]; e.Permission == acl.Deny {
+		m.deniedIn[in] = true
+	} else if in == nil && e.Operation != protocol.OpIdempotentWrite { // Kafka's tools grant that to every producer
+		m.isAllowedOutside = true
+	}
 }
 
 // identities returns a principal and its groups, as ACLs name them.
@@ -90,14 +105,18 @@ func refuse(format string, args ...any) error {
 }
 
 // checkManages returns an error unless p may change the ACLs, users and groups of a team. An owner to whom something
-// is denied may not, because a new user would not be subject to that. What another team denies does not count, or
-// that team could lock the owner out.
+// is denied may not, because a new user would not be subject to that. What another team denies to its own users and
+// groups does not count, or that team could lock the owner out.
 func (x *index) checkManages(p protocol.Principal, t *team.Team, what string) error {
 	if !x.owns(p, t) {
 		return refuse("%s is not inside the prefix of a team of yours.", protocol.Printable(what))
 	}
 	for _, id := range x.identities(p) {
-		if x.mentions(id, t, acl.Deny) || x.mentions(id, nil, acl.Deny) {
+		other := x.teams.OfName(id.Name)
+		if other == t {
+			other = nil
+		}
+		if x.mentionsOf(id).isDeniedBeyond(other) {
 			return refuse("an ACL denies something to %s, so you cannot change the ACLs and users of team %s.",
 				protocol.Printable(id.String()), t.Name)
 		}
@@ -105,20 +124,19 @@ func (x *index) checkManages(p protocol.Principal, t *team.Team, what string) er
 	return nil
 }
 
-// CheckACLChange returns CLUSTER_AUTHORIZATION_FAILED unless p may create and delete an ACL as an owner.
+// CheckACLChange returns CLUSTER_AUTHORIZATION_FAILED unless p may create and delete an ACL as an owner. The ACL need
+// not be valid.
 func (a *Authorizer) CheckACLChange(p protocol.Principal, change acl.ACL) error {
 	x := a.index()
 	if x == nil {
 		return kerr.ClusterAuthorizationFailed
 	}
-	what := "the resource " + change.Name
-	if err := x.checkManages(p, x.teams.OfPattern(change.Pattern), what); err != nil {
+	own, named := x.teams.OfPattern(change.Pattern), protocol.ParsePrincipal(change.Principal)
+	if err := x.checkManages(p, own, "the resource "+change.Name); err != nil {
 		return err
 	}
-	q := x.query(p, netip.Addr{}, protocol.OpAll)
-	q.operation = ^operations(0)
-	if compile([]acl.Entry{change.Entry}).evaluate(&q) == denied {
-		return refuse("only an administrator changes a Deny that applies to you.")
+	if change.Permission == acl.Deny && (x.teams.OfName(named.Name) != own || slices.Contains(x.identities(p), named)) {
+		return refuse("a Deny must name a user or a group inside the prefix, and not you. Others are an administrator's.")
 	}
 	return nil
 }
@@ -138,14 +156,18 @@ func (a *Authorizer) CheckPrincipalChange(p, target protocol.Principal) error {
 	if a.isSuper(x, target) {
 		return refuse("%s is a super user.", name)
 	}
-	for _, t := range a.Owned(target) {
-		if t != own {
-			return refuse("%s owns team %s.", name, t.Name)
-		}
+	if target.Type == protocol.GroupType && x.mentionsOf(target).isDeniedBeyond(own) {
+		return refuse("a Deny outside the team names %s, so only an administrator can change it.", name)
 	}
 	for _, id := range x.identities(target) {
-		if x.mentions(id, nil, acl.Allow) || x.mentions(id, nil, acl.Deny) {
+		if x.mentionsOf(id).isAllowedOutside {
 			return refuse("%s has ACLs outside the teams, so only an administrator can change it.", name)
+		}
+		for _, t := range x.teams.Teams() {
+			isShared := x.teams.OfName(id.Name) == t // that team has added the target to a group of its own
+			if t != own && !isShared && slices.Contains(t.Owners, id.String()) {
+				return refuse("%s owns team %s.", name, t.Name)
+			}
 		}
 	}
 	return nil
@@ -157,13 +179,7 @@ func (a *Authorizer) DeniesGroupOfToken(p protocol.Principal) bool {
 	if x == nil || p.Groups == "" {
 		return x == nil
 	}
-	for _, entries := range x.source.Patterns() {
-		for _, e := range entries {
-			named := protocol.ParsePrincipal(e.Principal)
-			if e.Permission == acl.Deny && named.Type == protocol.GroupType && p.Groups.Has(protocol.OneGroup(named.Name)) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.Groups.Names(), func(name string) bool {
+		return x.mentionsOf(protocol.Principal{Type: protocol.GroupType, Name: name}).isDeniedBeyond(nil)
+	})
 }

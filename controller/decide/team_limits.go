@@ -103,6 +103,7 @@ func (d *decision) checkRestoreForTeam(s image.TopicShape, formerName string, ad
 	if err := d.checkTeamPartitions(s.Name, live, added); err != nil || s.Name == formerName {
 		return err
 	}
+	s.IsRestored = true
 	return d.checkRules(s, nil)
 }
 

@@ -127,7 +127,7 @@ func (d *decision) restoreRetention(t *image.Topic, req trash.Request) (warnings
 		before := d.view.ShapeOf(t)
 		before.Name = cmp.Or(req.As, t.Trashed.Name)
 		after := before
-		after.Configs = v.Override
+		after.Configs, after.IsRestored = v.Override, req.LiftRetention && *req.RetentionMs < 0
 		return nil, cmp.Or(d.checkRetention(t.Name, v.Override), d.checkTiering(t.Name, v.Override),
 			d.checkRules(after, &before))
 	}
@@ -136,7 +136,7 @@ func (d *decision) restoreRetention(t *image.Topic, req trash.Request) (warnings
 	case retentionMs < 0 || config.UntilFinished(v.Override) || !slices.Contains(v.List("cleanup.policy"), "delete"):
 		return nil, nil
 	case age.Milliseconds() > retentionMs/2 && req.LiftRetention:
-		_, err = d.restoreRetention(t, trash.Request{As: req.As, RetentionMs: new(int64(-1))})
+		_, err = d.restoreRetention(t, trash.Request{As: req.As, RetentionMs: new(int64(-1)), LiftRetention: true})
 		return []string{fmt.Sprintf("retention.ms is -1 instead of %d, so that the restored records do not expire at "+
 			"once. Set it again when they have been read.", retentionMs)}, err
 	case age.Milliseconds() > retentionMs/2:

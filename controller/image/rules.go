@@ -17,6 +17,8 @@ type TopicShape struct {
 	Name                 string
 	Partitions, Replicas int
 	Configs              map[string]string // the topic's own
+	// IsRestored exempts the topic from the rules about retention, which a restore lifts to keep its records.
+	IsRestored bool
 }
 
 // ShapeOf returns the shape of a topic.
@@ -33,6 +35,7 @@ func (i *Image) ShapeOf(t *Topic) TopicShape {
 var teamDefaults = []string{
 	"ottla.durability=durable", "unclean.leader.election.enable=false", "ottla.backup.exclude=false",
 	"segment.bytes>=1048576", "internal.segment.bytes>=1048576", "segment.index.bytes>=65536", "segment.ms>=60000",
+	"max.compaction.lag.ms>=60000",
 }
 
 // Rulebook checks topics against the rules of the cluster and of their teams. It is not safe for concurrent use.
@@ -142,7 +145,7 @@ func (b *Rulebook) Check(s TopicShape, before *TopicShape) *BrokenRule {
 	}
 	for _, r := range b.boundsOf(b.img.teams.OfTopic(s.Name)) {
 		value, isSet := b.value(s, r.Subject)
-		if !isSet || r.Allows(value) || (r.isDefault && r.isExempt(s, before)) {
+		if !isSet || r.Allows(value) || r.isExempt(s, before) {
 			continue
 		}
 		if before != nil {
@@ -162,10 +165,15 @@ func (b *BrokenRule) String() string {
 	return fmt.Sprintf("%s is %s, but the rule is %s", b.Subject, cmp.Or(protocol.Printable(b.Value), "empty"), b.Rule)
 }
 
-// isExempt reports whether a default rule is broken by something that no owner has chosen: a config that the topic does
-// not set, or a reassignment, which is an administrator's.
+// isExempt reports whether the rule is broken by something that no owner has chosen. For a default rule that includes
+// a config that the topic does not set, and a reassignment, which is an administrator's.
 func (b bound) isExempt(s TopicShape, before *TopicShape) bool {
-	if b.Subject == config.RuleReplicas {
+	switch {
+	case s.IsRestored && strings.Contains(b.Subject, "retention"):
+		return true
+	case !b.isDefault:
+		return false
+	case b.Subject == config.RuleReplicas:
 		return before != nil
 	}
 	_, isChosen := s.Configs[b.Subject]

@@ -69,7 +69,7 @@ func TestRulesBindEveryChangeOfATopic(t *testing.T) {
 		wantViolation(t, alice.Ask(3, growTopic("pay.orders", 5)), "partitions<=4")
 		for name, value := range map[string]string{
 			"ottla.durability": "memory", "min.insync.replicas": "1", "unclean.leader.election.enable": "true",
-			"segment.bytes": "100", "segment.ms": "1",
+			"segment.bytes": "100", "segment.ms": "1", "max.compaction.lag.ms": "1",
 		} {
 			wantViolation(t, alice.Ask(1, setConfig(kmsg.ConfigResourceTypeTopic, "pay.orders", name, value)), name+" is "+value)
 		}

@@ -51,8 +51,8 @@ func (o *seededOwner) name() string {
 func (o *seededOwner) acl() ACL {
 	return ACL{
 		ResourceType: pick(o.r, topic, topic, group, txn, cluster, user, token), ResourceName: o.name(),
-		ResourcePatternType: pick(o.r, literal, prefixed), Host: "*", PermissionType: pick(o.r, allow, allow, deny),
-		Principal: pick(o.r, "User:", "Group:") + pick(o.r, o.name(), "bob"), Operation: pick(o.r, all, randomOperation(o.r)),
+		ResourcePatternType: pick(o.r, literal, prefixed, literal, prefixed, -1), Host: "*", PermissionType: pick(o.r, allow, allow, deny, deny, -1),
+		Principal: pick(o.r, "User:", "Group:") + pick(o.r, o.name(), "bob"), Operation: pick(o.r, all, randomOperation(o.r), -1, 99),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -135,16 +136,42 @@ func TestAnOwnerCannotRaiseTheirRights(t *testing.T) {
 		}
 		wantCodes(t, "the administrator's Deny", alice.Ask(3, deletionOf(rule(deny, "*", remove, topic, "pay.ledger"))), denied)
 
-		bob.add(rule(deny, "alice", read, topic, "ship.secret"), rule(allow, "pay.app", read, topic, "ship.shared"))
+		admin.add(ofGroup("pay.contractors", rule(deny, "", read, topic, "ship.secret")))
+		wantCodes(t, "a group with a Deny outside", alice.askPrivate(team.Tag, joining("pay.contractors", "bob")), denied)
+		for _, principal := range []string{"User:alice", "User:*", "Group:payments", "User:pay.app"} {
+			a := rule(deny, "", read, topic, "ship.secret")
+			a.Principal = principal
+			wantCodes(t, "a neighbour's Deny of "+principal, bob.Ask(3, &kmsg.CreateACLsRequest{Creations: []ACL{a}}), denied)
+		}
+		admin.createTeam(team.Team{Name: "fourth", Prefix: "fourth.", Owners: []string{"User:bob", "Group:fourth.owners"}})
+		bob.teams(joining("fourth.owners", "pay.app"))
+		bob.teams(joining("ship.banned", "alice", "pay.app"))
+		bob.add(ofGroup("ship.banned", rule(deny, "", read, topic, "ship.secret")), rule(allow, "pay.app", read, topic, "ship.shared"))
 		wantCodes(t, "a user that a neighbour trusts", alice.Ask(0, setPassword("pay.app")))
 		rights := fmt.Sprint(bob.teams(team.Request{Rights: topicResource("ship.shared")}).Rights)
 		if !strings.Contains(rights, "Group:payments [Read Describe] [manages User:pay.app in team payments]") {
 			t.Errorf("the rights do not name the owners of pay.app: %s", rights)
 		}
 
+		admin.add(rule(deny, "alice", read, topic, "ship.public"))
+		wantCodes(t, "a user in place of an owner who is denied elsewhere", alice.Ask(0, setPassword("pay.spy")), denied)
+		admin.MustSucceed(3, deletionOf(rule(deny, "alice", read, topic, "ship.public")))
 		admin.add(rule(deny, "alice", read, topic, "pay.salaries"))
 		wantCodes(t, "a user in place of a denied owner", alice.Ask(0, setPassword("pay.spy")), denied)
 		wantCodes(t, "the owner's own Deny", alice.Ask(3, deletionOf(rule(deny, "alice", read, topic, "pay.salaries"))), denied)
+	})
+}
+
+func TestARuleDoesNotMakeARestoreExpireItsRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, _, alice, _ := startTeams(t, 1, team.Team{Rules: []string{"retention.ms<=60000"}})
+		req := createTopic("pay.orders", 1)
+		req.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "retention.ms", Value: new("60000")}}
+		id := alice.MustSucceed(7, req).(*kmsg.CreateTopicsResponse).Topics[0].TopicID
+		alice.MustSucceed(5, deleteTopic("pay.orders"))
+		time.Sleep(time.Minute)
+		wantViolation(t, alice.askTrash(trash.Request{Action: trash.Restore, ID: id, RetentionMs: new(int64(90_000))}), "retention.ms<=")
+		wantCodes(t, "the restore", alice.askTrash(trash.Request{Action: trash.Restore, ID: id, As: "pay.back", LiftRetention: true}))
 	})
 }
 

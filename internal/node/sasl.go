@@ -51,9 +51,10 @@ func (n *Node) openLogins(ctx context.Context, listeners []sasl.Options) error {
 }
 
 // usesGroups reports whether a principal may have the groups of its token, which nodes of 1.0 cannot receive.
+// Until the node has metadata it may, or an early login would escape a Deny.
 func (n *Node) usesGroups() bool {
 	img := n.gate.image()
-	return img != nil && img.MetadataLevel() >= record.LevelOfTeams
+	return img == nil || img.ClusterID() == "" || img.MetadataLevel() >= record.LevelOfTeams
 }
 
 // imageCredentials is sasl.Credentials over the cluster's metadata.

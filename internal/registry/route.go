@@ -69,7 +69,7 @@ func (r *Registry) remember(req request, resp api.Response) api.Response {
 // mayRead checks the present ACLs for a response that another user may have got.
 func (r *Registry) mayRead(req request, body []byte) bool {
 	var s api.SubjectVersion
-	env := r.environment(req)
+	env := rest.Environment{Access: r.accessOf(req), Teams: r.teams()}
 	return json.Unmarshal(body, &s) == nil && env.Access.Allowed(env.Permission(protocol.OpDescribe, s.Subject))
 }
 

@@ -15,7 +15,7 @@ func TestClaimedGroups(t *testing.T) {
 		{`{"groups":["a"]}`, "roles.of", ""},
 		{`{"":["a"]}`, "", ""},
 		{`{"groups":["a\u0000b"]}`, "groups", "error"},
-		{`{"groups":["` + strings.Repeat("x", 20_000) + `"]}`, "groups", "error"},
+		{`{"groups":["` + strings.Repeat("x", 50_000) + `"]}`, "groups", "error"},
 	} {
 		var payload map[string]any
 		if err := json.Unmarshal([]byte(c.payload), &payload); err != nil {

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/admin/accessadmin"
 	"ottla/internal/meta/standing"
 	"ottla/internal/meta/team"
+	"ottla/protocol"
 	"ottla/protocol/acl"
 )
 
@@ -169,6 +170,10 @@ func (p *planner) planNewACL(ctx context.Context, line int, a accessadmin.ACL) {
 func (p *planner) planACLDeletion(a accessadmin.ACL) {
 	if a.Principal == p.caller.Principal || (binds(a, p.caller) && !denies(a)) {
 		p.warn(0, "--prune keeps "+accessadmin.DescribeACL(a)+", which applies to you")
+		return
+	}
+	if denies(a) && !p.caller.MayAlter && p.teams.OfName(protocol.ParsePrincipal(a.Principal).Name) != p.teamOfACL(a) {
+		p.warn(0, "--prune keeps "+accessadmin.DescribeACL(a)+", which is an administrator's")
 		return
 	}
 	if ruleOf(a) == nil && denies(a) {
