@@ -66,7 +66,7 @@ func (d *directory) describeLogs(load bool) (all []LogInfo) {
 	return all
 }
 
-// SizesOf returns the bytes of each log whose topic is wanted. It loads those logs, and no others.
+// SizesOf returns the untrimmed bytes of each log whose topic is wanted. It loads those logs, and no others.
 func (s *Store) SizesOf(wanted func(protocol.TopicID) bool) map[protocol.TopicIDPartition]int64 {
 	sizes := map[protocol.TopicIDPartition]int64{}
 	for _, d := range s.dirs {
@@ -75,11 +75,30 @@ func (s *Store) SizesOf(wanted func(protocol.TopicID) bool) map[protocol.TopicID
 		d.mu.Unlock()
 		for _, l := range logs {
 			if id := l.TopicID(); d.err() == nil && wanted(id) {
-				sizes[protocol.TopicIDPartition{ID: id, Partition: l.TopicPartition().Partition}] = l.Size()
+				sizes[protocol.TopicIDPartition{ID: id, Partition: l.TopicPartition().Partition}] = l.untrimmedSize()
 			}
 		}
 	}
 	return sizes
+}
+
+// untrimmedSize is Size without what lies before the log start offset, as precisely as the index tells.
+func (l *Log) untrimmedSize() (size int64) {
+	start := l.LogStartOffset()
+	if start >= l.LogEndOffset() {
+		return 0
+	}
+	segs := *l.segments.Load()
+	for _, s := range segs[max(0, segmentAt(segs, start)):] {
+		size += s.Size()
+		if s.Base() >= start {
+			continue
+		}
+		if at, err := s.Floor(start); err == nil { // a segment whose index cannot be read counts whole
+			size -= at.Position
+		}
+	}
+	return size
 }
 
 // Paths is Describe without what has to be looked at.

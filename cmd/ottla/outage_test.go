@@ -158,7 +158,7 @@ var outageCommands = map[string][2]string{
 	"team describe":        {"payments", "cannot describe team payments"},
 	"team alter":           {"payments --max-bytes 1GB", "cannot describe team payments"},
 	"team delete":          {"payments", "cannot describe team payments"},
-	"user group list":      {"", "GROUP +USER"},
+	"user group list":      {"", "(?i)^group +user"},
 	"user group remove":    {"payments bob", "nothing was changed"},
 	"apply":                {"-f testdata/one-topic.yaml", notDone},
 	"export":               {"", `^warning(?s:.*)ottla: cannot list`},

@@ -177,6 +177,7 @@ func TestPruningStaysInsideOneTeamOrOutsideAll(t *testing.T) {
 	alice.cannot(prune("ship.kept")+" --team shipping", "AUTHORIZATION_FAILED")
 	expectPruned("pay.old", alice.does(prune("pay.kept", "pay.later")))
 	expectPruned("ship.old", both.does(prune("ship.kept")+" --team shipping"))
+	b.fails("name the file's team with --team", b.asAdmin(prune("ship.kept"))...)
 	expectPruned("stray", b.admin(prune("plain")))
 	expectPruned("pay.later", b.admin(prune("pay.kept")+" --team payments"))
 	expectInOrder(t, b.admin("team list"), "payments", "shipping")

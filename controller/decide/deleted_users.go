@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"slices"
 	"strings"
 
 	"ottla/controller/record"
@@ -8,7 +9,8 @@ import (
 )
 
 // retireUsers ends all that acts for deleted users without their passwords: access keys, delegation tokens, and the
-// group configs that they own. Kafka's tools delete a user by deleting its passwords, and show none of these.
+// group configs that they own. It also ends their memberships, which a new user of the name must not get. Kafka's
+// tools delete a user by deleting its passwords, and show none of these.
 func (d *decision) retireUsers(users map[string]bool) {
 	if len(users) == 0 {
 		return
@@ -20,6 +22,12 @@ func (d *decision) retireUsers(users map[string]bool) {
 		}
 	}
 	d.records = append(d.records, d.view.DeletedOwnerRecords(users)...)
+	for _, g := range d.view.Teams().Groups() {
+		if isDeleted := func(user string) bool { return users[user] }; slices.ContainsFunc(g.Members, isDeleted) {
+			g.Members = slices.DeleteFunc(slices.Clone(g.Members), isDeleted)
+			d.records = append(d.records, d.view.UserGroupRecords(g)...)
+		}
+	}
 }
 
 func (d *decision) hasPassword(user string, m sasl.ScramMechanism) bool {

@@ -148,7 +148,7 @@ func hasSorted(sorted []string, name string) bool {
 func (d *decision) noteTeamUsage(u *team.Usage) {
 	for _, name := range sortedKeys(u.Bytes) {
 		if d.view.Teams().Team(name) != nil {
-			d.records = append(d.records, d.view.TeamBytesRecords(name, u.Broker, u.Bytes[name])...)
+			d.records = append(d.records, d.view.TeamBytesRecords(name, u)...)
 		}
 	}
 	for _, name := range sortedKeys(u.Topics) {

@@ -62,6 +62,7 @@ type contents struct {
 	returns         table[protocol.TopicID, returnSummary]
 	teams           *team.Directory
 	teamBytes       map[string]int64 // by team
+	fencedBrokers   string           // see FencedBrokers
 
 	// These are the node's, and no part of the state; see secrets.go.
 	sealer            *Sealer

@@ -102,7 +102,7 @@ func (b *Rulebook) boundsOf(t *team.Team) []bound {
 		bind(t, true, fmt.Sprintf("%s>=%d;%s>=%s", config.RuleReplicas, plain.Replicas, MinISRConfig, minISR))...)
 	defaults = slices.DeleteFunc(defaults, func(d bound) bool {
 		value, isSet := b.value(plain, d.Subject)
-		isReplaced := slices.ContainsFunc(own, func(r bound) bool { return r.Subject == d.Subject })
+		isReplaced := slices.ContainsFunc(own, func(r bound) bool { return r.Replaces(d.Rule) })
 		return isReplaced || (isSet && !d.Allows(value))
 	})
 	b.byTeam[t] = slices.Concat(b.cluster, own, defaults)

@@ -64,17 +64,26 @@ func (i *Image) CheckTeamHasSpace(t *team.Team) error {
 		"its trash, or have --max-bytes of the team raised.", t.Name, phrase.Size(t.MaxBytes))
 }
 
-// ReportedTeamBytes is one broker's part of TeamBytes.
+// ReportedTeamBytes is one broker's part of TeamBytes. A part from a time with other fenced brokers is 0, because with
+// it some bytes could count twice.
 func (i *Image) ReportedTeamBytes(name string, broker protocol.BrokerID) int64 {
-	bytes, _ := strconv.ParseInt(i.Config(internalScope, teamBytesResources+name)[brokerKey(broker)], 10, 64) // or 0
+	part, fenced, _ := strings.Cut(i.Config(internalScope, teamBytesResources+name)[brokerKey(broker)], " ")
+	if fenced != i.fencedBrokers {
+		return 0
+	}
+	bytes, _ := strconv.ParseInt(part, 10, 64) // or 0
 	return bytes
 }
+
+// FencedBrokers returns the value for team.Usage.Fenced. It is empty in a cluster without teams.
+func (i *Image) FencedBrokers() string { return i.fencedBrokers }
 
 func brokerKey(id protocol.BrokerID) string { return strconv.Itoa(int(id)) }
 
 // TeamBytesRecords returns the records that set ReportedTeamBytes.
-func (i *Image) TeamBytesRecords(name string, broker protocol.BrokerID, bytes int64) []*record.Record {
-	return i.ownerRecords(teamBytesResources+name, brokerKey(broker), strconv.FormatInt(bytes, 10))
+func (i *Image) TeamBytesRecords(name string, u *team.Usage) []*record.Record {
+	value := strings.TrimSpace(fmt.Sprintf("%d %s", u.Bytes[name], u.Fenced))
+	return i.ownerRecords(teamBytesResources+name, brokerKey(u.Broker), value)
 }
 
 func lastUseResource(id protocol.TopicID) string { return lastUseResources + strconv.Itoa(int(id[0])) }
@@ -130,7 +139,7 @@ func (r resource) isTeamUsage() bool {
 // indexTeams derives Teams and TeamBytes, unless what they come from is unchanged.
 func (e *editor) indexTeams() {
 	next := e.next
-	next.teams, next.teamBytes = e.old.teams, e.old.teamBytes
+	next.teams, next.teamBytes, next.fencedBrokers = e.old.teams, e.old.teamBytes, e.old.fencedBrokers
 	_, teamsChanged := e.ownedConfigs[resource{internalScope, teamsResource}]
 	_, groupsChanged := e.ownedConfigs[resource{internalScope, userGroupsResource}]
 	if teamsChanged || groupsChanged {
@@ -143,14 +152,27 @@ func (e *editor) indexTeams() {
 	if !bytesChanged {
 		return
 	}
-	next.teamBytes = nil
+	next.teamBytes, next.fencedBrokers = nil, ""
 	if len(next.teams.Teams()) > 0 {
-		next.teamBytes = map[string]int64{}
+		next.sumTeamBytes()
 	}
-	serving := slices.DeleteFunc(slices.Clone(next.brokers), func(b *Broker) bool { return b.Fenced })
-	for _, t := range next.teams.Teams() {
-		for _, b := range serving { // the replicas of a fenced broker may have been rebuilt on the others
-			next.teamBytes[t.Name] += next.ReportedTeamBytes(t.Name, b.ID)
+}
+
+func (i *Image) sumTeamBytes() {
+	var serving []protocol.BrokerID
+	var fenced []string
+	for _, b := range i.brokers {
+		if b.Fenced {
+			fenced = append(fenced, brokerKey(b.ID))
+		} else {
+			serving = append(serving, b.ID)
+		}
+	}
+	slices.Sort(fenced)
+	i.teamBytes, i.fencedBrokers = map[string]int64{}, strings.Join(fenced, ",")
+	for _, t := range i.teams.Teams() {
+		for _, id := range serving {
+			i.teamBytes[t.Name] += i.ReportedTeamBytes(t.Name, id)
 		}
 	}
 }

@@ -392,7 +392,7 @@ func securityCases(f *fixture) []testCase {
 			administer.or(owning(absent))).asExtension(),
 		// Apache Kafka 4.4 never answers if it denies this request for all users.
 		send("", &kmsg.DescribeUserSCRAMCredentialsRequest{
-			Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: absent}}}, inspect.or(owning(""))),
+			Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: absent}}}, inspect.or(owning(absent))),
 		send("", &kmsg.AlterUserSCRAMCredentialsRequest{
 			Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: absent, Mechanism: 1}}},
 			administer.or(owning(absent))),

@@ -55,7 +55,7 @@ func wantViolation(t *testing.T, resp kmsg.Response, text string) {
 
 func TestRulesBindEveryChangeOfATopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, admin, alice, _ := startTeams(t, 3, team.Team{Rules: []string{"partitions<=4", `name~pay\.[a-z]+`}})
+		_, admin, alice, _ := startTeams(t, 3, team.Team{Rules: []string{"partitions<=4", "replicas<=3", `name~pay\.[a-z]+`}})
 		standard := func(name string, partitions int32) *kmsg.CreateTopicsRequest {
 			req := createTopic(name, partitions)
 			req.Topics[0].ReplicationFactor = -1
@@ -139,6 +139,16 @@ func TestATeamAtItsLimitOfBytesKeepsItsRecordsAndLeavesItsNeighbourAlone(t *test
 		wantViolation(t, admin.Ask(13, produceBytes("pay.b", again, 1)), "purge its trash")
 		wantCodes(t, "the purge", alice.askTrash(trash.Request{Action: trash.Purge, ID: ours}))
 		alice.Eventually(13, produceBytes("pay.b", again, 1), nil)
+
+		alice.MustSucceed(13, produceBytes("pay.b", again, 60_000))
+		alice.MustSucceed(13, produceBytes("pay.b", again, 60_000))
+		alice.MustSucceed(13, produceBytes("pay.b", again, 1))
+		time.Sleep(5 * time.Second)
+		wantViolation(t, alice.Ask(13, produceBytes("pay.b", again, 1)), "Trim")
+		alice.MustSucceed(2, &kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{
+			{Topic: "pay.b", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 2}}}}})
+		time.Sleep(5 * time.Second)
+		alice.MustSucceed(13, produceBytes("pay.b", again, 1))
 	})
 }
 

@@ -120,6 +120,20 @@ func TestRevokingAMembershipReachesOpenConnections(t *testing.T) {
 	})
 }
 
+func TestANewUserDoesNotGetTheGroupsOfADeletedOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, admin, alice, _ := startTeams(t, 1, team.Team{})
+		alice.MustSucceed(0, setPassword("pay.app"))
+		alice.teams(team.Request{Group: &team.GroupChange{Name: "pay.apps", Add: []string{"pay.app", "pay.other"}}})
+		alice.MustSucceed(0, &kmsg.AlterUserSCRAMCredentialsRequest{
+			Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "pay.app", Mechanism: 1}}})
+		members := team.NewDirectory(nil, admin.teams(team.Request{}).Groups).Members("pay.apps")
+		if len(members) != 1 || members[0] != "pay.other" {
+			t.Errorf("the group has the members %v", members)
+		}
+	})
+}
+
 func TestAnOwnerCannotRaiseTheirRights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, admin, alice, bob := startTeams(t, 1, team.Team{})

@@ -60,7 +60,7 @@ var consoleClusterRows = []teamRow{
 
 const devsReadOrders = "principal=Group:pay.devs&permission=ALLOW&type=TOPIC&name=pay.&pattern=PREFIXED&host=*&operation=READ"
 
-// The status 409 says that a user, or a topic in the trash, does not exist as far as the visitor can see.
+// The status 409 says that a topic in the trash does not exist as far as the visitor can see.
 var consoleAccessRows = []teamRow{
 	{"GET teams", "", forAll, "payments"},
 	{"GET team?name=payments", "", "200 404 404", "pay.orders"},
@@ -70,10 +70,10 @@ var consoleAccessRows = []teamRow{
 	{"POST users/new", "name=outside&password=long-enough", forNobody, ""},
 	{"GET users", "", "200 403 200", "pay.app"},
 	{"GET user/password?name=pay.app", "", forAll, ""},
-	{"POST user/password?name=pay.app", "password=another-one", "200 403 409", "Changed the password"},
-	{"POST user/password?name=outsider", "password=another-one", "409 403 409", ""},
-	{"POST user/delete?name=outsider", "", "409 403 409", ""},
-	{"POST user/delete?name=pay.app", "", "200 403 409", "Deleted user"},
+	{"POST user/password?name=pay.app", "password=another-one", forOwner, "Changed the password"},
+	{"POST user/password?name=outsider", "password=another-one", forNobody, ""},
+	{"POST user/delete?name=outsider", "", forNobody, ""},
+	{"POST user/delete?name=pay.app", "", forOwner, "Deleted user"},
 	{"GET acls", "", "200 403 200", "Group:pay.devs"},
 	{"GET acls/new", "", forAll, ""},
 	{"POST acls/new", "principal=bob&permission=allow&operation=read&type=topic&name=pay.orders", forOwner, "Added 1 ACL"},

@@ -220,3 +220,33 @@ func TestAnOwnerRestoresTopicsOfTheTeamWithinItsLimits(t *testing.T) {
 		r.expectContent("pay.orders", want)
 	})
 }
+
+func TestATeamsBytesCountOnceWhileABrokerIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := startTeamRig(t, 3)
+		cl := r.all.client(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
+		defer cl.Close()
+		_, err := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 3, nil, "pay.big")
+		r.check(err)
+		r.check(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "pay.big", Value: make([]byte, 90_000)}).FirstErr())
+		watch := func(when string) {
+			var bytes int64
+			for range 120 {
+				time.Sleep(500 * time.Millisecond)
+				answer, err := accessadmin.ListTeams(t.Context(), cl)
+				r.check(err)
+				if bytes = answer.Teams[0].Bytes; bytes > 91_000 {
+					t.Fatalf("%s: the team has %d bytes for a moment", when, bytes)
+				}
+			}
+			if bytes < 90_000 {
+				t.Errorf("%s: the team has %d bytes", when, bytes)
+			}
+		}
+		watch("with three brokers")
+		closeNode(t, r.nodes[2].Node)
+		watch("with two")
+		r.startAll(0, map[int]ottla.Config{2: r.nodeConfig(2)})
+		watch("with three again")
+	})
+}

@@ -98,7 +98,7 @@ func deadLetterFailures(id int32, stalled map[state.Key]string, img *image.Image
 		found = append(found, finding.DeadLettersFailing.At(id, "node %d cannot write the dead letters of share "+
 			"group %q for %s, and keeps the records until it can: %s",
 			id, s.group, phrase.Abbreviate(s.partitions), strings.TrimSuffix(s.cause, ".")).
-			On(s.partitions...).About(s.group))
+			On(s.partitions...).About(s.group).MildIf(img.CheckTeamHasSpace(img.Teams().OfTopic(target)) != nil))
 	}
 	return found
 }

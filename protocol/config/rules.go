@@ -38,6 +38,11 @@ func (r Rule) String() string { return r.Subject + r.operator + r.operand }
 // Allows reports whether a value of the subject keeps the rule.
 func (r Rule) Allows(value string) bool { return r.allows(strings.TrimSpace(value)) }
 
+// Replaces reports whether the rule takes the place of a default one. An upper bound leaves a lower one in force.
+func (r Rule) Replaces(other Rule) bool {
+	return r.Subject == other.Subject && (r.operator != "<=" || other.operator != ">=")
+}
+
 // ParseRules reads rules that are separated by semicolons.
 func ParseRules(text string) (rules []Rule, _ error) {
 	for one := range strings.SplitSeq(text, ";") {

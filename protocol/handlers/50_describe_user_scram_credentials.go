@@ -63,7 +63,11 @@ func describeUserSCRAMCredentials(r *request, req *kmsg.DescribeUserSCRAMCredent
 		if len(result.CredentialInfos) == 0 {
 			err := protocol.Errorf(kerr.ResourceNotFound,
 				"Attempt to describe a user credential that does not exist: %s", user.Name)
-			if twice[user.Name] {
+			switch {
+			case !s.hasName(user.Name):
+				err = protocol.Errorf(kerr.ClusterAuthorizationFailed,
+					protocol.BeyondTeam+"user %s is outside your teams.", user.Name)
+			case twice[user.Name]:
 				err = protocol.Errorf(kerr.DuplicateResource,
 					"Cannot describe SCRAM credentials for the same user twice in a single request: %s", user.Name)
 			}

@@ -141,6 +141,10 @@ func (p *planner) checkPruning() {
 		}
 	}
 	f := p.file
+	if len(deleted) > 0 && p.Prune && len(f.Teams) == 0 && p.listsOnlyOtherTeams() {
+		p.failf(0, "--prune would delete in a part of the cluster of which the file lists no topic or queue; "+
+			"name the file's team with --team")
+	}
 	for _, section := range []struct {
 		kind    string
 		present bool

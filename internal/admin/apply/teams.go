@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,18 +50,16 @@ func (p *parser) checkTeams(all []*teamEntry) {
 			return bytes
 		}
 		e.team = team.Team{
-			Name: e.Name, Prefix: e.Prefix, SubjectPrefixes: e.SubjectPrefixes, Owners: accessadmin.ParseOwners(e.Owners),
-			Rules: accessadmin.ParseRules(e.Rules), MaxPartitions: int64(e.MaxPartitions),
-			MaxBytes: size("max-bytes", e.MaxBytes), ProduceRate: size("produce-rate", e.ProduceRate),
-			FetchRate: size("fetch-rate", e.FetchRate),
+			Name: e.Name, Prefix: cmp.Or(e.Prefix, e.Name+"."), SubjectPrefixes: e.SubjectPrefixes,
+			Owners: accessadmin.ParseOwners(e.Owners), Rules: accessadmin.ParseRules(e.Rules),
+			MaxPartitions: int64(e.MaxPartitions), MaxBytes: size("max-bytes", e.MaxBytes),
+			ProduceRate: size("produce-rate", e.ProduceRate), FetchRate: size("fetch-rate", e.FetchRate),
 		}
 		if !p.check(e.line, e.team.Normalize()) {
 			continue
 		}
 		for _, earlier := range all[:i] {
-			if earlier.Prefix != "" {
-				p.check(e.lineOf("prefix"), e.team.CheckApart(&earlier.team))
-			}
+			p.check(e.lineOf("prefix"), e.team.CheckApart(&earlier.team))
 		}
 	}
 }
@@ -113,6 +112,13 @@ func (c *cluster) teamOfQueue(name string) *team.Team {
 
 // prunes reports whether --prune deletes what the file leaves out, if that belongs to a team, or to none.
 func (p *planner) prunes(of *team.Team) bool { return p.Prune && of == p.team }
+
+// listsOnlyOtherTeams reports whether the file has topics or queues, and none of them is where --prune deletes.
+func (p *planner) listsOnlyOtherTeams() bool {
+	return len(p.file.Topics)+len(p.file.Queues) > 0 &&
+		!slices.ContainsFunc(p.file.Topics, func(t *topic) bool { return p.teams.OfTopic(t.Name) == p.team }) &&
+		!slices.ContainsFunc(p.file.Queues, func(q *queue) bool { return p.teamOfQueue(q.Name) == p.team })
+}
 
 // exports reports whether the export has what belongs to a team, or to none.
 func (e *exporter) exports(of *team.Team) bool { return e.team == nil || of == e.team }

@@ -112,9 +112,11 @@ type Decision struct {
 // Usage is what has changed on one broker.
 type Usage struct {
 	Broker protocol.BrokerID `json:"broker"`
-	// Bytes has, by team, the size of each of the broker's replicas divided by its partition's number of replicas.
-	// So the sum over all brokers is the size of one copy, whichever replicas lead.
-	Bytes  map[string]int64   `json:"bytes,omitempty"`
+	// Bytes has, by team, the size of each of the broker's replicas divided by its partition's number of replicas on
+	// unfenced brokers. So the sum over those brokers is the size of one copy, whichever replicas lead.
+	Bytes map[string]int64 `json:"bytes,omitempty"`
+	// Fenced has the ids of the brokers that were fenced when Bytes was measured, with commas between them.
+	Fenced string             `json:"fenced,omitempty"`
 	Topics map[string]LastUse `json:"topics,omitempty"` // by name
 }
 

@@ -55,7 +55,9 @@ func (s *sampler) run(ctx context.Context) error {
 
 func (s *sampler) report(ctx context.Context, img *image.Image) error {
 	s.collectAccesses(img, time.Now())
-	u := team.Usage{Broker: s.host.ID, Bytes: s.changedBytes(img), Topics: map[string]team.LastUse{}}
+	u := team.Usage{
+		Broker: s.host.ID, Bytes: s.changedBytes(img), Fenced: img.FencedBrokers(), Topics: map[string]team.LastUse{},
+	}
 	for topic, use := range s.unreported {
 		if len(u.Topics) < maxTopicsPerReport {
 			u.Topics[topic] = use
@@ -108,7 +110,7 @@ func (s *sampler) changedBytes(img *image.Image) map[string]int64 {
 	})
 	for id, size := range sizes {
 		if p := img.Partition(id.ID, id.Partition); p != nil {
-			measured[img.TeamOf(img.TopicByID(id.ID))] += size / int64(len(p.Replicas))
+			measured[img.TeamOf(img.TopicByID(id.ID))] += size / max(1, unfencedReplicas(img, p))
 		}
 	}
 	changed := map[string]int64{}
@@ -120,4 +122,13 @@ func (s *sampler) changedBytes(img *image.Image) map[string]int64 {
 		}
 	}
 	return changed
+}
+
+func unfencedReplicas(img *image.Image, p *image.Partition) (count int64) {
+	for _, id := range p.Replicas {
+		if b := img.Broker(id); b != nil && !b.Fenced {
+			count++
+		}
+	}
+	return count
 }
