@@ -66,7 +66,8 @@ func (d *directory) describeLogs(load bool) (all []LogInfo) {
 	return all
 }
 
-// SizesOf returns the untrimmed bytes of each log whose topic is wanted. It loads those logs, and no others.
+// SizesOf returns the bytes of each log whose topic is wanted, without trimmed records. Those stay on the disk until
+// their segment goes, so a log counts at least half of its size there. It loads those logs, and no others.
 func (s *Store) SizesOf(wanted func(protocol.TopicID) bool) map[protocol.TopicIDPartition]int64 {
 	sizes := map[protocol.TopicIDPartition]int64{}
 	for _, d := range s.dirs {
@@ -75,7 +76,8 @@ func (s *Store) SizesOf(wanted func(protocol.TopicID) bool) map[protocol.TopicID
 		d.mu.Unlock()
 		for _, l := range logs {
 			if id := l.TopicID(); d.err() == nil && wanted(id) {
-				sizes[protocol.TopicIDPartition{ID: id, Partition: l.TopicPartition().Partition}] = l.untrimmedSize()
+				size := max(l.untrimmedSize(), l.Size()/2)
+				sizes[protocol.TopicIDPartition{ID: id, Partition: l.TopicPartition().Partition}] = size
 			}
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"ottla/controller/record"
+	"ottla/protocol"
+	"ottla/protocol/acl"
 	"ottla/protocol/sasl"
 )
 
@@ -22,8 +24,25 @@ func (d *decision) retireUsers(users map[string]bool) {
 		}
 	}
 	d.records = append(d.records, d.view.DeletedOwnerRecords(users)...)
+	d.endMemberships(users)
+}
+
+// endMemberships leaves the users in the groups that a Deny names, since their other ACLs stay too.
+func (d *decision) endMemberships(users map[string]bool) {
+	if len(d.view.Teams().Groups()) == 0 {
+		return
+	}
+	denied := map[string]bool{}
+	for _, entries := range d.view.ACLs().Patterns() {
+		for _, e := range entries {
+			if e.Permission == acl.Deny {
+				denied[e.Principal] = true
+			}
+		}
+	}
+	isDeleted := func(user string) bool { return users[user] }
 	for _, g := range d.view.Teams().Groups() {
-		if isDeleted := func(user string) bool { return users[user] }; slices.ContainsFunc(g.Members, isDeleted) {
+		if slices.ContainsFunc(g.Members, isDeleted) && !denied[protocol.GroupType+":"+g.Name] {
 			g.Members = slices.DeleteFunc(slices.Clone(g.Members), isDeleted)
 			d.records = append(d.records, d.view.UserGroupRecords(g)...)
 		}

@@ -115,28 +115,33 @@ func (d *decision) restoreRetention(t *image.Topic, req trash.Request) (warnings
 	v := d.broker()
 	v.Override = map[string]string{}
 	maps.Copy(v.Override, d.view.Config(config.Topic, t.Name))
-	if req.RetentionMs != nil {
-		value := strconv.FormatInt(*req.RetentionMs, 10)
+	set := func(retentionMs int64) error {
+		value := strconv.FormatInt(retentionMs, 10)
 		v.Override[setting] = value
 		if err := config.ValidateTopic(v.Override); err != nil {
-			return nil, kind(kerr.InvalidConfig, err)
+			return kind(kerr.InvalidConfig, err)
 		}
 		d.records = append(d.records, record.Of(&record.Config{
 			ResourceType: int32(config.Topic), ResourceName: t.Name, Name: setting, Value: &value,
 		}))
+		return cmp.Or(d.checkRetention(t.Name, v.Override), d.checkTiering(t.Name, v.Override))
+	}
+	if req.RetentionMs != nil {
+		if err := set(*req.RetentionMs); err != nil {
+			return nil, err
+		}
 		before := d.view.ShapeOf(t)
 		before.Name = cmp.Or(req.As, t.Trashed.Name)
 		after := before
-		after.Configs, after.IsRestored = v.Override, req.LiftRetention && *req.RetentionMs < 0
-		return nil, cmp.Or(d.checkRetention(t.Name, v.Override), d.checkTiering(t.Name, v.Override),
-			d.checkRules(after, &before))
+		after.Configs = v.Override
+		return nil, d.checkRules(after, &before)
 	}
 	retentionMs, age := v.Int(setting), t.Trashed.Age(d.now).Round(time.Second)
 	switch {
 	case retentionMs < 0 || config.UntilFinished(v.Override) || !slices.Contains(v.List("cleanup.policy"), "delete"):
 		return nil, nil
 	case age.Milliseconds() > retentionMs/2 && req.LiftRetention:
-		_, err = d.restoreRetention(t, trash.Request{As: req.As, RetentionMs: new(int64(-1)), LiftRetention: true})
+		err = set(-1) // whatever the rules say
 		return []string{fmt.Sprintf("retention.ms is -1 instead of %d, so that the restored records do not expire at "+
 			"once. Set it again when they have been read.", retentionMs)}, err
 	case age.Milliseconds() > retentionMs/2:

@@ -65,14 +65,14 @@ func (i *Image) CheckTeamHasSpace(t *team.Team) error {
 }
 
 // ReportedTeamBytes is one broker's part of TeamBytes. A part from a time with other fenced brokers is 0, because with
-// it some bytes could count twice.
-func (i *Image) ReportedTeamBytes(name string, broker protocol.BrokerID) int64 {
+// it some bytes could count twice. It has to be replaced even by 0, or it would count again when that time returns.
+func (i *Image) ReportedTeamBytes(name string, broker protocol.BrokerID) (bytes int64, mustBeReplaced bool) {
 	part, fenced, _ := strings.Cut(i.Config(internalScope, teamBytesResources+name)[brokerKey(broker)], " ")
+	bytes, _ = strconv.ParseInt(part, 10, 64) // or 0
 	if fenced != i.fencedBrokers {
-		return 0
+		return 0, bytes > 0
 	}
-	bytes, _ := strconv.ParseInt(part, 10, 64) // or 0
-	return bytes
+	return bytes, false
 }
 
 // FencedBrokers returns the value for team.Usage.Fenced. It is empty in a cluster without teams.
@@ -172,7 +172,8 @@ func (i *Image) sumTeamBytes() {
 	i.teamBytes, i.fencedBrokers = map[string]int64{}, strings.Join(fenced, ",")
 	for _, t := range i.teams.Teams() {
 		for _, id := range serving {
-			i.teamBytes[t.Name] += i.ReportedTeamBytes(t.Name, id)
+			bytes, _ := i.ReportedTeamBytes(t.Name, id)
+			i.teamBytes[t.Name] += bytes
 		}
 	}
 }

@@ -148,7 +148,11 @@ func TestATeamAtItsLimitOfBytesKeepsItsRecordsAndLeavesItsNeighbourAlone(t *test
 		alice.MustSucceed(2, &kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{
 			{Topic: "pay.b", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 2}}}}})
 		time.Sleep(5 * time.Second)
-		alice.MustSucceed(13, produceBytes("pay.b", again, 1))
+		alice.MustSucceed(13, produceBytes("pay.b", again, 100_000))
+		alice.MustSucceed(2, &kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{
+			{Topic: "pay.b", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}})
+		time.Sleep(5 * time.Second)
+		wantViolation(t, alice.Ask(13, produceBytes("pay.b", again, 1)), "its limit") // twice the limit is on the disk
 	})
 }
 

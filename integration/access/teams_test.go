@@ -120,16 +120,18 @@ func TestRevokingAMembershipReachesOpenConnections(t *testing.T) {
 	})
 }
 
-func TestANewUserDoesNotGetTheGroupsOfADeletedOne(t *testing.T) {
+func TestADeletedUserLeavesItsGroupsExceptDeniedOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, admin, alice, _ := startTeams(t, 1, team.Team{})
 		alice.MustSucceed(0, setPassword("pay.app"))
 		alice.teams(team.Request{Group: &team.GroupChange{Name: "pay.apps", Add: []string{"pay.app", "pay.other"}}})
+		admin.teams(joining("contractors", "pay.app"))
+		admin.add(ofGroup("contractors", rule(deny, "", read, topic, "ship.secret")))
 		alice.MustSucceed(0, &kmsg.AlterUserSCRAMCredentialsRequest{
 			Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "pay.app", Mechanism: 1}}})
-		members := team.NewDirectory(nil, admin.teams(team.Request{}).Groups).Members("pay.apps")
-		if len(members) != 1 || members[0] != "pay.other" {
-			t.Errorf("the group has the members %v", members)
+		if got := fmt.Sprint(admin.teams(team.Request{}).Groups); !strings.Contains(got, "{pay.apps [pay.other]}") ||
+			!strings.Contains(got, "{contractors [pay.app]}") {
+			t.Errorf("the groups are %s", got)
 		}
 	})
 }
@@ -185,6 +187,8 @@ func TestARuleDoesNotMakeARestoreExpireItsRecords(t *testing.T) {
 		alice.MustSucceed(5, deleteTopic("pay.orders"))
 		time.Sleep(time.Minute)
 		wantViolation(t, alice.askTrash(trash.Request{Action: trash.Restore, ID: id, RetentionMs: new(int64(90_000))}), "retention.ms<=")
+		endless := trash.Request{Action: trash.Restore, ID: id, RetentionMs: new(int64(-1)), LiftRetention: true}
+		wantViolation(t, alice.askTrash(endless), "retention.ms<=")
 		wantCodes(t, "the restore", alice.askTrash(trash.Request{Action: trash.Restore, ID: id, As: "pay.back", LiftRetention: true}))
 	})
 }

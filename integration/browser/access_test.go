@@ -136,6 +136,27 @@ func TestQuotasAreAddedChangedAndDeleted(t *testing.T) {
 	})
 }
 
+func TestATeamShowsItsOwnersTopicsAndRules(t *testing.T) {
+	t.Parallel()
+	secured.run(t, "team", "create", "finance", "--prefix", "fin.", "--owner", "User:owner "+markup, "--rule", "partitions<=4")
+	secured.run(t, "topic", "create", "fin.invoices", "--partitions", "2")
+	b := secured.visit(t)
+	b.open("/console/teams")
+	b.see("finance fin. User:owner " + markup + " 1 2 of 1,000")
+	b.click(`a[href="/console/team?name=finance"]`)
+	b.see("fin.invoices")
+	b.see("partitions<=4 (team finance)")
+}
+
+func TestAClusterWithoutTeamsShowsHowToCreateOne(t *testing.T) {
+	t.Parallel()
+	b := open.visit(t)
+	b.open("/console/teams")
+	b.see("ottla team create")
+	b.open("/console/team?name=finance")
+	b.see("Team finance does not exist")
+}
+
 func TestClusterPagesAndActionsAreDeniedWithoutACLs(t *testing.T) {
 	t.Parallel()
 	b := secured.visitAs(t, "nobody-special")

@@ -115,9 +115,9 @@ func (s *sampler) changedBytes(img *image.Image) map[string]int64 {
 	}
 	changed := map[string]int64{}
 	for _, t := range img.Teams().Teams() {
-		reported, total := img.ReportedTeamBytes(t.Name, s.host.ID), img.TeamBytes(t.Name)
-		growth := measured[t] - reported
-		if max(growth, -growth) > reported/100 || t.IsFull(total) != t.IsFull(total+growth) {
+		reported, mustBeReplaced := img.ReportedTeamBytes(t.Name, s.host.ID)
+		total, growth := img.TeamBytes(t.Name), measured[t]-reported
+		if mustBeReplaced || max(growth, -growth) > reported/100 || t.IsFull(total) != t.IsFull(total+growth) {
 			changed[t.Name] = measured[t]
 		}
 	}
