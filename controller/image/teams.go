@@ -33,6 +33,9 @@ const (
 // Teams returns the teams and the listed groups of users. Images share the same pointer until one of those changes.
 func (i *Image) Teams() *team.Directory { return i.teams }
 
+// KnowsGroups reports whether every node can receive a principal with groups.
+func (i *Image) KnowsGroups() bool { return i.MetadataLevel() >= record.LevelOfTeams }
+
 // TeamOf returns the team of a topic, also of one in the trash, or nil.
 func (i *Image) TeamOf(t *Topic) *team.Team {
 	if t.Trashed != nil {

@@ -16,7 +16,6 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/quorum"
 	"ottla/controller/raftnet"
-	"ottla/controller/record"
 	"ottla/internal/base/async"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -193,7 +192,7 @@ func (p *Peers) receive(from protocol.Node, m *quorum.Message) {
 
 // Submit sends req to the active controller on another node; see raftnet.Forwarder.Submit.
 func (p *Peers) Submit(by protocol.Caller, req kmsg.Request, done func(kmsg.Response, error)) {
-	if by.Principal.Groups != "" && p.metadata.Image().MetadataLevel() < record.LevelOfTeams {
+	if by.Principal.Groups != "" && !p.metadata.Image().KnowsGroups() {
 		by.Principal = by.Principal.WithoutGroups() // of a login before the node had metadata; 1.0 cannot read them
 	}
 	p.forwarder.Submit(by, req, time.Now().Add(forwardTimeout), done)

@@ -11,7 +11,6 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
-	"ottla/controller/record"
 	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
 	"ottla/internal/feature"
@@ -54,7 +53,7 @@ func (n *Node) openLogins(ctx context.Context, listeners []sasl.Options) error {
 // Until the node has metadata it may, or an early login would escape a Deny.
 func (n *Node) usesGroups() bool {
 	img := n.gate.image()
-	return img == nil || img.ClusterID() == "" || img.MetadataLevel() >= record.LevelOfTeams
+	return img == nil || img.ClusterID() == "" || img.KnowsGroups()
 }
 
 // imageCredentials is sasl.Credentials over the cluster's metadata.
