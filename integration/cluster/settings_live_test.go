@@ -98,6 +98,8 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 					// Read only for a push queue: see TestQueuePush in cmd/ottla.
 				case d.Name == config.CompactedGrowth:
 					// Read only by CreatePartitions: see TestACompactedTopicGrowsOnlyIfEmptyOrAllowed.
+				case d.Name == config.TopicRules:
+					// Read only when a topic changes: see TestRulesBindEveryChangeOfATopic in integration/access.
 				case d.Name == "ottla.partitions.max":
 					// Read only when partitions are created: see controller/decide/testdata/partition_limit.txt.
 				case d.Name == config.SplitNodes, d.Name == config.SplitClaimedBy:

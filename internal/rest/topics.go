@@ -54,7 +54,7 @@ func (r *request) topicToWrite() (*image.Topic, error) {
 		refusal = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	}
 	if errors.Is(refusal, kerr.TopicAuthorizationFailed) {
-		return nil, fmt.Errorf("%w It cannot be created: %s needs the permission %s on the topic.",
+		return nil, fmt.Errorf("%w It cannot be created: %s needs the permission %s on the topic",
 			err, r.user.Principal, protocol.OpCreate.Name())
 	}
 	if refusal != nil && !kerr.IsRetriable(refusal) {
