@@ -31,7 +31,8 @@ func (f *teamFlags) flag(c *cobra.Command) {
 	c.Flags().Int64Var(&f.maxPartitions, "max-partitions", 0,
 		fmt.Sprintf("the `NUMBER` of partitions that the team may have (default %d)", team.DefaultMaxPartitions))
 	c.Flags().StringVar(&f.maxBytes, "max-bytes", "", "the `SIZE` that the team may store, counting one replica; 0 is no limit")
-	c.Flags().StringVar(&f.produceRate, "produce-rate", "", "the `SIZE` a second that each broker takes for the team; 0 is no limit")
+	c.Flags().StringVar(&f.produceRate, "produce-rate", "",
+		"the `SIZE` a second that each broker takes for the team; 0 is no limit")
 	c.Flags().StringVar(&f.fetchRate, "fetch-rate", "", "the `SIZE` a second that each broker sends for the team; 0 is no limit")
 }
 
@@ -50,7 +51,9 @@ func (f *teamFlags) applyTo(c *cobra.Command, t *team.Team) error {
 		}
 		t.MaxPartitions = f.maxPartitions
 	}
-	for flag, limit := range map[string]*int64{"max-bytes": &t.MaxBytes, "produce-rate": &t.ProduceRate, "fetch-rate": &t.FetchRate} {
+	for flag, limit := range map[string]*int64{
+		"max-bytes": &t.MaxBytes, "produce-rate": &t.ProduceRate, "fetch-rate": &t.FetchRate,
+	} {
 		if !c.Flags().Changed(flag) {
 			continue
 		}

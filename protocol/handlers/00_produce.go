@@ -40,8 +40,8 @@ package handlers
 // A *queue* is a share group (KIP-932), and a *redrive* sends its dead letters back to it. A batch of a redrive
 // needs Read on that redrive's group (produce_redrive.go).
 //
-// A client over its quota (producer_byte_rate), or over a team's rate, has its batches appended. The response carries the throttle time, for
-// which the connection is not read.
+// A client over its quota (producer_byte_rate), or over a team's rate, has its batches appended. The response carries
+// the throttle time, for which the connection is not read.
 //
 // Differs from Apache Kafka:
 //   - An error comes with a message, which Kafka mostly leaves null.

@@ -164,7 +164,9 @@ func DeleteUser(ctx context.Context, cl *kgo.Client, name string) error {
 
 // cannotAlterUser words the outcome of a change. kadm drops the message of a denial, which tells an owner why the user
 // is beyond the team, so a question about the user gets it again.
-func cannotAlterUser(ctx context.Context, cl *kgo.Client, operation, name string, altered kadm.AlteredUserSCRAMs, err error) error {
+func cannotAlterUser(
+	ctx context.Context, cl *kgo.Client, operation, name string, altered kadm.AlteredUserSCRAMs, err error,
+) error {
 	message := altered[name].ErrMessage
 	if errors.As(err, new(*kadm.AuthError)) {
 		_, again := StandingCall.Send(ctx, cl, standing.Question{User: name})
