@@ -14,6 +14,7 @@ import (
 	"ottla/internal/base/async"
 	"ottla/internal/feature"
 	"ottla/internal/ingest"
+	"ottla/internal/meta/partitioner"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -78,7 +79,7 @@ func AssignPartitions(t *image.Topic, records []*Record) {
 		case r.Key == nil:
 			r.Partition = keyless
 		default:
-			r.Partition = ingest.PartitionOfKey(r.Key, len(t.Partitions))
+			r.Partition = partitioner.Java.Partition(r.Key, len(t.Partitions))
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/base/relay"
 	"ottla/internal/base/retry"
 	"ottla/internal/ingest"
+	"ottla/internal/meta/partitioner"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 )
@@ -150,7 +151,7 @@ func split(topic protocol.TopicID, partitions int, messages []*message) (request
 	for _, m := range messages {
 		to := protocol.TopicIDPartition{ID: topic, Partition: unassigned}
 		if m.Key != nil || m.deduplicated() {
-			to.Partition = ingest.PartitionOfKey(m.Key, partitions)
+			to.Partition = partitioner.Java.Partition(m.Key, partitions)
 		}
 		i := slices.IndexFunc(requests, func(r *request) bool { return r.to == to })
 		if i < 0 {
