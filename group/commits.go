@@ -9,6 +9,8 @@ import (
 	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/internal/base/async"
+	"ottla/internal/base/tagged"
+	"ottla/internal/meta/offsetreset"
 	"ottla/protocol"
 )
 
@@ -26,6 +28,10 @@ func (c *Coordinator) commit(req *kmsg.OffsetCommitRequest, done func(kmsg.Respo
 	}
 	if err := c.checkCommitSize(req); err != nil {
 		refuse(err)
+		return
+	}
+	if tagged.Has(&req.UnknownTags, offsetreset.Tag) {
+		c.reset(req, done, refuse)
 		return
 	}
 	c.writeLater(req.Group, func(s *Shard, now time.Time) runtime.Effects {
@@ -125,6 +131,9 @@ func (c *Coordinator) readOffsets(
 			resp = s.offsets.FetchAll(committed, g.Group, c.Topics.ID, byID, stable)
 		} else {
 			resp = s.offsets.Fetch(committed, g, stable)
+		}
+		if tagged.Has(&g.UnknownTags, offsetreset.SinceTag) {
+			s.offsets.AddSince(resp)
 		}
 		if added := s.addedAnswers(now, committed, resp); len(added) > 0 {
 			c.answerWithStarts(g, stable, resp, added, done)

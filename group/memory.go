@@ -83,7 +83,7 @@ const sharePartitionsRecord = 15
 var recordCosts = map[int16]recordCost{
 	groupKey: {groupPool, 0, never}, // its value lists the members; see costOf
 
-	partitionCountKey: {groupPool, 0, ifNew},
+	partitionCountKey: {groupPool, 0, ifNew}, resetFenceKey: {groupPool, 0, never},
 
 	3: {groupPool, 1, ifNew}, 6: {groupPool, 1, never}, // consumer groups: epoch, assignment epoch
 	5: {memberPool, 3, always}, 16: {memberPool, 3, never}, // subscription, resolved regular expression

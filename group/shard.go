@@ -53,10 +53,11 @@ type Shard struct {
 	counts       partitionCounts
 	newTopics    *newTopics
 	incarnations incarnations
+	resetFences  *timeline.Map[string, int64] // see resetFenceKey
 
 	// lastActive is when each consumer or streams group was last seen with members, which its records do not say.
 	lastActive map[string]time.Time
-	expelledAt time.Time // when a restore has last removed members
+	expelledAt time.Time // when a restore or a reset has last removed members
 }
 
 // newShard returns a shard whose log is yet to be replayed.
@@ -64,7 +65,7 @@ func newShard(o Options, t *timeline.Timeline) *Shard {
 	o = o.withDefaults()
 	s := &Shard{settings: o.Settings, topics: o.Topics, mirrors: o.Mirrors, logger: o.Logger, offsets: offsets.New(t)}
 	s.ledger, s.counts, s.deleted = newLedger(t), newPartitionCounts(t), map[protocol.TopicID]string{}
-	s.newTopics = o.newTopics
+	s.newTopics, s.resetFences = o.newTopics, timeline.NewMap[string, int64](t)
 	s.leadership, s.resign = context.WithCancel(context.Background())
 	s.groups = classic.New(t, classic.Options{
 		InitialRebalanceDelay: o.Settings.InitialRebalanceDelay, MaxSize: o.Settings.MaxSize, NewID: o.NewID,
@@ -85,8 +86,12 @@ func (s *Shard) Apply(at protocol.Offset, r runtime.Record) error {
 		group, err := s.offsets.Apply(at, r.Key, r.Value)
 		return s.offsetApplied(at, r, group, err)
 	}
-	if recordType == partitionCountKey {
-		if err := s.counts.apply(r); err != nil {
+	if recordType == partitionCountKey || recordType == resetFenceKey {
+		apply := s.counts.apply
+		if recordType == resetFenceKey {
+			apply = s.applyResetFence
+		}
+		if err := apply(r); err != nil {
 			s.skip(at, recordType, err.Error())
 		} else {
 			s.ledger.apply(r)
@@ -156,6 +161,9 @@ func (s *Shard) Loaded(now time.Time) runtime.Effects {
 	s.logSkipped()
 	s.findShadowed()
 	s.scheduleRecounts()
+	if s.resetFences.Len() > 0 {
+		s.expelledAt = now // the removed members may not know yet
+	}
 	var e runtime.Effects
 	for _, t := range s.types {
 		e = runtime.Join(e, t.Loaded(now))
@@ -220,7 +228,7 @@ func (s *Shard) Expire(now time.Time) runtime.Effects {
 		s.checkIdleShares(now)
 		s.pruneIncarnations()
 		s.scheduleRecounts()
-		e.Records = s.expireOffsets(now)
+		e.Records = append(s.expireOffsets(now), s.expireResetFences(now)...)
 	}
 	return translated(e)
 }

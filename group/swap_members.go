@@ -27,7 +27,7 @@ var (
 	errMustRejoin = protocol.Errorf(kerr.UnknownMemberID, "The member must rejoin, because a topic was restored.")
 )
 
-// checkSwaps refuses a commit whose offsets may be those of a name's previous topic.
+// checkSwaps refuses a commit whose offsets may be those of a name's previous topic, or from before a reset.
 //
 // Java's consumer of KIP-848 stamps a commit when it sends it. So old positions arrive without an epoch once it knows
 // of its removal, which an empty group accepts, and with the new epoch once its background thread has rejoined. In a
@@ -38,21 +38,34 @@ func (s *Shard) checkSwaps(now time.Time, c kind.Commit, topics []kmsg.OffsetCom
 		if restore.Swapping {
 			return kerr.CoordinatorLoadInProgress
 		}
-		if !restore.Swapped || c.Member == "" {
+		if !restore.Swapped {
 			continue
 		}
-		member, found := s.consumers.Unpositioned(c.Group, c.Member)
-		switch {
-		case c.Epoch < 0 && !s.isClassic(s.typeOf(c.Group)):
-			return errNotRewound
-		case !found || now.Sub(restore.At) >= max(member.RebalanceTimeout, rewindTime):
-		case member.JoinedElsewhere:
-			return errMustRejoin
-		default:
-			return errNotRewound
+		if err := s.checkRewound(c, now.Sub(restore.At)); err != nil {
+			return err
 		}
 	}
+	if s.wasJustReset(now, c.Group) {
+		return s.checkRewound(c, 0)
+	}
 	return nil
+}
+
+// checkRewound refuses a member that may have its positions from before the members were removed, elapsed ago.
+func (s *Shard) checkRewound(c kind.Commit, elapsed time.Duration) error {
+	if c.Member == "" {
+		return nil
+	}
+	member, found := s.consumers.Unpositioned(c.Group, c.Member)
+	switch {
+	case c.Epoch < 0 && !s.isClassic(s.typeOf(c.Group)):
+		return errNotRewound
+	case !found || elapsed >= max(member.RebalanceTimeout, rewindTime):
+		return nil
+	case member.JoinedElsewhere:
+		return errMustRejoin
+	}
+	return errNotRewound
 }
 
 // rewindRefused makes a member fetch its offsets, which it would otherwise never do again.
@@ -60,10 +73,10 @@ func (s *Shard) rewindRefused(now time.Time, c kind.Commit, refusal error) runti
 	if refusal != errMustRejoin {
 		return runtime.Effects{}
 	}
-	return s.expel(now, c.Group, []string{c.Member}, "a topic was restored")
+	return s.expel(now, c.Group, []string{c.Member}, "a topic was restored, or the offsets were reset")
 }
 
-// noteFetch records that a member asks for its offsets in a topic that has been swapped.
+// noteFetch records that a member asks for its offsets in a topic that has been swapped, or after a reset.
 func (c *Coordinator) noteFetch(client protocol.Client, g *kmsg.OffsetFetchRequestGroup) {
 	wasSwapped := func(t kmsg.OffsetFetchRequestGroupTopic) bool {
 		if t.TopicID == (protocol.TopicID{}) {
@@ -71,12 +84,14 @@ func (c *Coordinator) noteFetch(client protocol.Client, g *kmsg.OffsetFetchReque
 		}
 		return c.Topics.Restore(t.TopicID).Swapped
 	}
-	if !slices.ContainsFunc(g.Topics, wasSwapped) {
+	if len(g.Topics) == 0 {
 		return
 	}
-	request := *g
-	c.read(g.Group, func(s *Shard, committed protocol.Offset, _ time.Time) {
-		s.consumers.NoteFetch(committed, client, request)
+	request, swapped := *g, slices.ContainsFunc(g.Topics, wasSwapped)
+	c.read(g.Group, func(s *Shard, committed protocol.Offset, now time.Time) {
+		if swapped || s.wasJustReset(now, request.Group) {
+			s.consumers.NoteFetch(committed, client, request)
+		}
 	}, func(error) {}) // the OffsetFetch fails likewise
 }
 

@@ -94,3 +94,21 @@ func (s *Groups) Expel(now time.Time, group string, members []string, reason str
 	e, _ := s.Leave(now, req)
 	return e
 }
+
+// ExpelAll removes every member, and those that are about to join. Unlike Expel it always writes the empty group, so
+// that no later coordinator accepts a commit of the old generation.
+func (s *Groups) ExpelAll(now time.Time, group, reason string) runtime.Effects {
+	t, g := s.begin(now), s.liveGroup(group)
+	if g == nil {
+		return runtime.Effects{}
+	}
+	for id := range g.pending {
+		s.dropPending(g, id)
+	}
+	for len(g.members) > 0 {
+		s.remove(g, g.members[0], joinError("", kerr.UnknownMemberID))
+	}
+	s.interrupt(now, g, reason)
+	s.complete(t, g)
+	return t.effects()
+}

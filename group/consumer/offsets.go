@@ -69,6 +69,16 @@ func (s *Groups) Unpositioned(group, member string) (_ Unpositioned, found bool)
 	return Unpositioned{millis(m.rebalanceTimeoutMs), ss.joined.IsZero()}, true
 }
 
+// LongestRebalanceTimeout is how long some member may process the records of one poll. It is 0 without members.
+func (s *Groups) LongestRebalanceTimeout(group string) (longest time.Duration) {
+	if g := s.group(group); g != nil {
+		for _, m := range g.members.All() {
+			longest = max(longest, millis(m.rebalanceTimeoutMs))
+		}
+	}
+	return longest
+}
+
 // NoteFetch takes an OffsetFetch. librdkafka names no member, so the client stands for it.
 func (s *Groups) NoteFetch(committed protocol.Offset, client protocol.Client, req kmsg.OffsetFetchRequestGroup) {
 	l := s.live[req.Group]

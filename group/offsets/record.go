@@ -35,6 +35,9 @@ type Commit struct {
 	Metadata string
 	// CommitMs is when it was committed; ExpireMs when it expires, protocol.NoTimestamp if the group's rules say. Milliseconds since 1970.
 	CommitMs, ExpireMs int64
+	// repeatedMs is for how long before CommitMs the group had this offset already. It is not in the record, so after
+	// a compaction and a load it can be too small.
+	repeatedMs int64
 	// TopicID is the topic that was meant; zero if it is not known.
 	TopicID protocol.TopicID
 	// At is the offset of the record itself. Of two commits the later counts, also where a transaction's commit is applied after a plain one.

@@ -134,6 +134,9 @@ func (s *Store) set(group string, tp protocol.TopicPartition, c Commit) {
 	growth := commitBytes(c.Metadata)
 	if before, ok := of.Get(tp); ok {
 		growth -= commitBytes(before.Metadata)
+		if before.Offset == c.Offset && before.TopicID == c.TopicID {
+			c.repeatedMs = before.repeatedMs + c.CommitMs - before.CommitMs
+		}
 	}
 	charge(s.bytes, growth)
 	of.Set(tp, c)

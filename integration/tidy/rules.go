@@ -183,6 +183,7 @@ var Rules = []Rule{
 		"teams as values, for the image, the brokers and the tools"},
 	{"internal/meta/trash", []string{"protocol", "internal/meta/topicrestore"},
 		"the requests and the hidden names of the trash"},
+	{"internal/meta/offsetreset", nil, "the tagged fields that the tools and the group coordinator share"},
 	{"internal/meta/lease", []string{"protocol"}, "the values that share delivery exchanges with the SQS API and push"},
 	{"internal/queue/sqs/api", []string{"protocol", "protocol/audit", "internal/meta/lease"},
 		"the parts of the SQS API meet only through these types"},
@@ -390,6 +391,7 @@ var Fields = []string{
 	"internal/base/tableconfig", "internal/base/phrase", "internal/base/remedy", "internal/meta/finding",
 	"internal/meta/private", "internal/meta/trash", "internal/base/fair", "internal/base/jsonfield",
 	"internal/base/charset", "internal/base/jsonbytes", "internal/base/lazy", "internal/meta/team",
+	"internal/meta/offsetreset",
 }
 
 // Budget is the process's memory budget. Every package may import it: it has no effect without a limit, and the
@@ -422,7 +424,7 @@ var ThirdParty = []Rule{
 		"internal/console", "internal/storage/restore", "internal/registry/client",
 		"internal/feature", "internal/queue", "internal/storage", "internal/storage/backup/restorer", "internal/swap",
 		"internal/meta/trash", "internal/meta/private", "internal/rest/...", "internal/meta/fitness", "internal/meta/team",
-		"internal/health", "internal/throwaway#insync.go"},
+		"internal/meta/offsetreset", "internal/health", "internal/throwaway#insync.go"},
 		"kmsg's types are how administrative requests travel; the server and the logs' hot paths do without"},
 	{"go.yaml.in/yaml/v3", []string{"internal/admin/apply", "integration/..."}, "the file of ottla apply"},
 	{"github.com/twmb/franz-go/pkg/kbin", []string{"internal/base/relay", "internal/queue/sqs/...",

@@ -16,6 +16,8 @@ package handlers
 // Read on the group, else everything is GROUP_AUTHORIZATION_FAILED; Read on the topic, else its partitions are TOPIC_AUTHORIZATION_FAILED. Partitions that do not exist are
 // UNKNOWN_TOPIC_OR_PARTITION, ids UNKNOWN_TOPIC_ID. What is refused here comes before what the coordinator answers, a topic with both once. The coordinator checks member and generation,
 // and is not asked when nothing is left for it. Differs from Apache Kafka: a topic that is named twice is answered in one entry.
+//
+// With offsetreset.Tag the request also removes the group's members. That needs no further right, as for LeaveGroup.
 
 import (
 	"slices"
@@ -23,6 +25,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
+	"ottla/internal/meta/offsetreset"
 	"ottla/protocol"
 )
 
@@ -47,6 +51,11 @@ func offsetCommit(r *request, req *kmsg.OffsetCommitRequest) kmsg.Response {
 	}
 	if req.Topics = rest; len(rest) == 0 {
 		return a.response()
+	}
+	for _, t := range a.resp.Topics {
+		if len(t.Partitions) > 0 && tagged.Has(&req.UnknownTags, offsetreset.Tag) { // a reset is all or nothing
+			return a.failed(req, kerr.ErrorForCode(t.Partitions[0].ErrorCode))
+		}
 	}
 	failed := func(err error) kmsg.Response { return a.failed(req, err) }
 	return coordinateWrite(r, req, failed, func(resp *kmsg.OffsetCommitResponse) kmsg.Response {
