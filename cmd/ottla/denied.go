@@ -48,7 +48,7 @@ func explainDenial(c *cobra.Command, settings login.Settings, err error) error {
 	case "consume":
 		err = admin.CommandNeeds(err, "read", "topic", args[0])
 		err = admin.CommandNeeds(err, "read", "group", cmp.Or(c.Flag("group").Value.String(), args[0]))
-	case "group reset-offsets":
+	case "group reset-offsets", "group skip":
 		err = admin.CommandNeeds(err, "read", "group", args[0])
 	case "group describe", "group explain":
 		err = admin.CommandNeeds(err, "describe", "group", args...)

@@ -27,6 +27,8 @@ func namedTopics(c *cobra.Command, args []string) []string {
 		}
 	case "group reset-offsets":
 		return c.Flag("topic").Value.(pflag.SliceValue).GetSlice()
+	case "group skip":
+		return []string{c.Flag("topic").Value.String()}
 	case "queue create":
 		return []string{cmp.Or(c.Flag("topic").Value.String(), args[0])}
 	}

@@ -17,7 +17,7 @@ func newGroup() *cobra.Command {
 	}
 	to.flag(c)
 	c.AddCommand(newGroupList(&to), newGroupDescribe(&to), newGroupExplain(&to), newGroupDelete(&to),
-		newGroupResetOffsets(&to))
+		newGroupResetOffsets(&to), newGroupSkip(&to))
 	return c
 }
 

@@ -32,7 +32,8 @@ func newGroupExplain(to *connection) *cobra.Command {
 		Long: `Explain a consumer group: its state and members, which members a rebalance is waiting for, the
 reason for the last rebalance, and its lag. For consumer and streams groups it also shows which
 member has not yet revoked which partitions or tasks. It names an open transaction that blocks
-the group or holds its offsets. --brokers may name any node of the cluster.
+the group or holds its offsets, and each partition that has been stuck at one offset for a minute,
+with the command that skips the record there. --brokers may name any node of the cluster.
 
 Apache Kafka does not report the details of members and rebalances, so against it the command
 prints a warning, the state and the lag.`,
@@ -67,6 +68,10 @@ func (f *explainFlags) run(c *cobra.Command, cl *kgo.Client, args []string) erro
 	if r.OffsetTxns, err = clusteradmin.OffsetTxns(ctx, cl, r.Coordinator); err != nil {
 		warnf(c, "the ids of the transactions that hold the group's offsets may be missing: %v", err)
 	}
+	if r.Stuck, err = r.FindStuck(ctx, cl, &lags[0], unread, time.Now()); err != nil {
+		warnf(c, "stuck partitions may be missing: %v", err)
+	}
+	addSkipCommands(c, cl, r)
 	if f.out.json() {
 		return f.out.value(c, r)
 	}
@@ -97,6 +102,7 @@ func formatGroup(r *groupadmin.GroupReport, now time.Time) string {
 		}
 	}
 	writeLag(&b, r)
+	writeStuck(&b, r.Stuck, now)
 	writeBlocking(&b, r.Blocking, now)
 	for _, t := range r.OffsetTxns {
 		fmt.Fprintf(&b, "\nAn open transaction of %s holds the group's offsets in %s. Consumers cannot start to read "+

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
@@ -32,9 +31,10 @@ func newGroupResetOffsets(to *connection) *cobra.Command {
 		Use:     "reset-offsets NAME",
 		Aliases: []string{"reset"},
 		Short:   "Reset the committed offsets of a group",
-		Long: `Reset the committed offsets of a group, and print them before and after. Stop the group's
-consumers first. The change is made at once unless --dry-run is given. The command that undoes it
-is printed to standard error, except with --output json.`,
+		Long: `Reset the committed offsets of a group, and print them before and after. The group's
+consumers may be running: they rejoin, and go on from the new offsets. Only those of a queue must be
+stopped first. The change is made at once unless --dry-run is given. The command that undoes it is
+printed to standard error, except with --output json.`,
 		Example: `  ottla group reset-offsets billing --to start --dry-run
   ottla group reset-offsets billing --topic orders --to @2026-01-02T15:04:05Z`,
 		Args:              cobra.ExactArgs(1),
@@ -88,6 +88,9 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 		}
 		err = f.out.print(c, resetTable(plan.Before, plan.After, f.out.json()))
 		if !f.dryRun && !f.out.json() {
+			if plan.Members > 0 || plan.NeverJoined {
+				fmt.Fprintln(c.ErrOrStderr(), plan.Reach())
+			}
 			printUndo(c, "To undo the reset", group, plan)
 		}
 		return err
@@ -107,7 +110,7 @@ func applyReset(c *cobra.Command, cl *kgo.Client, group string, plan groupadmin.
 		return err
 	}
 	err := groupadmin.ApplyReset(c.Context(), cl, group, plan.After)
-	if err != nil && !errors.Is(err, kerr.GroupAuthorizationFailed) {
+	if err != nil && groupadmin.MayHaveReset(err) {
 		printUndo(c, "Some offsets may have changed. To put them back", group, plan)
 	}
 	return err

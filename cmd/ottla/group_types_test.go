@@ -40,11 +40,8 @@ func TestGroupCommandsShowAConsumerGroup(t *testing.T) {
 	shows("describe g", `g +t +0 +1 +3 +2 +\S+ +m1 `)
 	shows("describe g --members", `g +m1 .* 1\n`)
 	shows("explain g", `Members of this consumer group in epoch 2:\n  m1, `)
-	for _, command := range []string{"reset-offsets g --to start --dry-run", "delete g"} {
-		if out, err := run(t.Context(), nil, strings.Fields("group "+command+" -b "+b.address)...); err == nil {
-			t.Errorf("%s accepts a group with a member:\n%s", command, out)
-		}
-	}
+	shows("reset-offsets g --to start --dry-run", `t +0 +1 +0`)
+	b.failsWith(t, "group delete g", "active members")
 	beat(&kmsg.ConsumerGroupHeartbeatRequest{MemberEpoch: epoch, SubscribedTopicNames: []string{}})
 	shows("explain g", `waiting for 1 of 1 member:\n  m1, .*\n    has not yet revoked t-0, since \d{4}-`)
 	beat(&kmsg.ConsumerGroupHeartbeatRequest{MemberEpoch: -1})

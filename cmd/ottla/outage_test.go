@@ -176,6 +176,7 @@ var outageCommands = map[string][2]string{
 	"group explain":        {"GROUP", "unknown in 2 partitions"},
 	"group delete":         {"SPARE", "outcome is unknown"},
 	"group reset-offsets":  {"GROUP --to start", notDone},
+	"group skip":           {"GROUP --topic orders --partition 0 --offset 0", notDone},
 	"mirror create":        {"old --from HTTP", notDone}, // an address of this test
 	"mirror alter":         {"old --throttle 1MB", "cannot describe mirror old"},
 	"mirror list":          {"", "NAME +SOURCE|cannot list mirrors"},
@@ -282,7 +283,7 @@ func (l *lostQuorum) page(t *testing.T, route string) (text, markup string) {
 	}
 	form := "confirmed=1&confirmation=" + confirmation + "&name=new&value=60000&total=9&count=1&retry=1" +
 		"&offsets=" + url.QueryEscape("orders 0 1") + "&share.record.lock.duration.ms=20000&entity=user&user=a" +
-		"&letter=0.0.0&level=FULL&schema=%22int%22" +
+		"&offset=0&letter=0.0.0&level=FULL&schema=%22int%22" +
 		"&producer_byte_rate=5&principal=a&permission=allow&operation=read&type=topic"
 	ctx, cancel := context.WithTimeout(t.Context(), outagePatience)
 	defer cancel()

@@ -68,7 +68,7 @@ func TestAGroupShowsItsLagAndMembersAsText(t *testing.T) {
 
 		b.press("Reset offsets")
 		b.press("Preview")
-		b.see("it has 1 active member")
+		b.see("1 member must rejoin")
 		b.press("Cancel")
 		b.press("Delete")
 		b.confirm()

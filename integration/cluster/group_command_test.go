@@ -121,10 +121,8 @@ The last rebalance started at \S+ \(\S+ ago\) and took \S+. Reason: Adding new m
 
 The lag is 5 records, or \S+ in time. Partition t-0 is furthest behind, by 5 records.
 $`)
-	for _, args := range [][]string{{"group", "delete", "g"}, {"group", "reset-offsets", "g", "--to", "start"}} {
-		if _, complaint, err := p.run(t, args...); err == nil {
-			t.Errorf("%v with somebody in it: %q", args, complaint)
-		}
+	if _, complaint, err := p.run(t, "group", "delete", "g"); err == nil {
+		t.Errorf("a group with a member was deleted: %q", complaint)
 	}
 
 	reader.Close()

@@ -31,6 +31,7 @@ type resetPreview struct {
 	Pager        pager
 	Again, Skips int64
 	ServesLeases bool
+	Reach        string
 	// Offsets holds every new offset as "TOPIC PARTITION OFFSET", with commas between them. The form
 	// posts it back, so that the reset commits what was shown even if the topic has grown since.
 	Offsets string
@@ -47,7 +48,7 @@ func showReset(r *request, g groupadmin.ListedGroup) (err error) {
 	}
 	return r.render(page{
 		Template: "group_reset", Section: "groups", Title: "Reset offsets", Data: preview,
-		Subtitle: "Stop the group's consumers first. Nothing changes until you apply the preview.",
+		Subtitle: "Nothing changes until you apply the preview.",
 		Crumbs:   []crumb{{"Groups", "/console/groups"}, {g.Group, link("/console/group", "name", g.Group)}},
 	})
 }
@@ -82,10 +83,13 @@ func (r *request) previewReset(group string) (*resetPreview, error) {
 	if err != nil {
 		return nil, refusal(err)
 	}
-	if err := r.observe(offsetsSubject(plan)); err != nil {
+	if err := r.observeOffsets(plan); err != nil {
 		return nil, err
 	}
 	p := &resetPreview{ServesLeases: plan.ServesLeases}
+	if plan.Members > 0 || plan.NeverJoined {
+		p.Reach = plan.Reach()
+	}
 	planned, err := r.readTopics(slices.Collect(maps.Keys(plan.After))...)
 	if err != nil {
 		return nil, err
@@ -109,13 +113,17 @@ func (r *request) previewReset(group string) (*resetPreview, error) {
 
 func needsNoValue(choice string) bool { return choice == "start" || choice == "end" }
 
-// offsetsSubject is the offsets that a reset replaces, from which its preview has counted.
-func offsetsSubject(plan groupadmin.ResetPlan) subject {
+// observeOffsets notes the offsets that a reset replaces, from which its preview has counted. Those of a running group
+// keep changing, so its confirmation counts again instead.
+func (r *request) observeOffsets(plan groupadmin.ResetPlan) error {
+	if plan.Members > 0 {
+		return nil
+	}
 	before := map[string]int64{}
 	plan.After.Each(func(o kadm.Offset) {
 		before[admin.PartitionName(o.Topic, o.Partition)] = plan.Before[o.Topic][o.Partition].At
 	})
-	return subject{change: "The group's offsets have changed", state: before}
+	return r.observe(subject{change: "The group's offsets have changed", state: before})
 }
 
 // resetPosition turns the form's choice into the text of an admin.Position.
@@ -217,7 +225,7 @@ func applyReset(r *request, g groupadmin.ListedGroup) error {
 	if err != nil {
 		return refusal(err)
 	}
-	if err := r.observe(offsetsSubject(plan)); err != nil {
+	if err := r.observeOffsets(plan); err != nil {
 		return err
 	}
 	question := confirmation{Section: "groups", Title: "Reset the offsets?", Button: "Reset", Cancel: r.linkWith()}

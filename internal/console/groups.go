@@ -29,6 +29,8 @@ func groupRoutes() []route {
 		post("/console/group/configs", groupsSection.saveConfigs, withGroup(groupsSection.showConfigs)),
 		get("/console/group/reset", withGroup(showReset)),
 		post("/console/group/reset", withGroup(applyReset), withGroup(showReset)),
+		get("/console/group/skip", withGroup(showSkip)),
+		post("/console/group/skip", withGroup(applySkip), withGroup(showSkip)),
 		post("/console/group/delete", deleteGroup, nil),
 	}
 }
@@ -148,6 +150,9 @@ func showGroup(r *request, listed groupadmin.ListedGroup) (err error) {
 		body.Coordinator, err = groupadmin.ExplainGroup(r.ctx, r.client, listed.Coordinator, g.Group)
 		if err == nil {
 			body.OffsetTxns, err = clusteradmin.OffsetTxns(r.ctx, r.client, body.Coordinator)
+		}
+		if err == nil {
+			body.Stuck, err = body.FindStuck(r.ctx, r.client, &g.DescribedGroupLag, unread, time.Now())
 		}
 		body.Unexplained = r.problemOf(err)
 	}

@@ -36,6 +36,8 @@ type GroupReport struct {
 	Blocking []BlockingTxn `json:"blocking_transactions,omitempty"`
 	// OffsetTxns has the open transactions that hold pending offsets of the group.
 	OffsetTxns []OffsetTxn `json:"offset_transactions,omitempty"`
+	// Stuck is the result of FindStuck.
+	Stuck []StuckPartition `json:"stuck_partitions,omitempty"`
 
 	share       bool
 	uncommitted int64 // the part of Lag that is in partitions without a committed offset

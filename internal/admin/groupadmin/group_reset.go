@@ -11,8 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/meta/offsetreset"
 )
 
 // ResetPlan is a group's committed offsets before and after a reset.
@@ -24,6 +26,34 @@ type ResetPlan struct {
 	OutOfRange []string
 	// ServesLeases says that SQS workers or push use the group, which does not prevent a reset.
 	ServesLeases bool
+	// Members counts those that the reset makes rejoin.
+	Members int
+	// NeverJoined says that the group has offsets, but no consumer has joined it.
+	NeverJoined bool
+
+	exists bool
+}
+
+// Disruption says what the reset does to a running group, by the offsets that it has now.
+func (p ResetPlan) Disruption() string {
+	var again, skipped int64
+	p.After.Each(func(o kadm.Offset) {
+		if before, found := p.Before.Lookup(o.Topic, o.Partition); found && before.At >= 0 && o.At >= 0 {
+			again, skipped = again+max(before.At-o.At, 0), skipped+max(o.At-before.At, 0)
+		}
+	})
+	return fmt.Sprintf("the group is running with %s; it will read %s again, and skip %d",
+		admin.Quantity(p.Members, "member"), admin.Quantity(int(again), "record"), skipped)
+}
+
+// Reach says which consumers the reset reaches.
+func (p ResetPlan) Reach() string {
+	if p.Members == 0 {
+		return "The group has no members. A consumer that assigns its partitions itself cannot be reached: " +
+			"unless it is stopped, it keeps its position and overwrites the new offset."
+	}
+	return fmt.Sprintf("The group's %s must rejoin, and will get again what is not committed. "+
+		"A consumer that no longer polls needs a restart.", admin.Quantity(p.Members, "member"))
 }
 
 // ErrNoOffsets means that a reset names no topics and the group has committed no offsets.
@@ -93,43 +123,44 @@ func PlanExactReset(ctx context.Context, cl *kgo.Client, group string, offsets k
 
 // beginPlan returns a plan without new offsets.
 func beginPlan(ctx context.Context, cl *kgo.Client, group string) (ResetPlan, error) {
-	share, err := checkNoMembers(ctx, cl, group)
+	plan, err := describeForReset(ctx, cl, group)
 	if err != nil {
 		return ResetPlan{}, err
 	}
-	adm := kadm.NewClient(cl)
-	var before kadm.OffsetResponses
-	if share {
+	if plan.IsQueue {
 		var starts kadm.ShareOffsets
 		starts, err = shareOffsets(ctx, cl, group)
-		before = asCommits(starts)
+		plan.Before = asCommits(starts)
 	} else {
-		before, err = adm.FetchOffsets(ctx, group)
+		plan.Before, err = kadm.NewClient(cl).FetchOffsets(ctx, group)
 	}
-	if err := cmp.Or(err, before.Error()); err != nil {
+	if err := cmp.Or(err, plan.Before.Error()); err != nil {
 		return ResetPlan{}, admin.ToDescribe.Group(group).Cannot("fetch the offsets of group", err, "")
 	}
-	return ResetPlan{Before: before, IsQueue: share, ServesLeases: share && QueueServesLeases(ctx, cl, group)}, nil
+	plan.ServesLeases = plan.IsQueue && QueueServesLeases(ctx, cl, group)
+	return plan, nil
 }
 
-// ApplyReset commits exactly the given offsets, unless the group has members by now.
+// ApplyReset commits exactly the given offsets, and makes the group's members rejoin. A queue must have none.
 func ApplyReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.Offsets) error {
-	share, err := checkNoMembers(ctx, cl, group)
+	described, err := describeForReset(ctx, cl, group)
 	if err != nil {
 		return err
 	}
-	if share {
+	if described.IsQueue {
 		err = setShareOffsets(ctx, cl, group, offsets)
 	} else {
-		committed, failure := kadm.NewClient(cl).CommitOffsets(ctx, group, offsets)
-		err = admin.ToRead.Group(group).Cannot("commit the offsets of group", cmp.Or(failure, committed.Error()), "")
+		err = sendReset(ctx, cl, resetRequest(group, offsets))
+	}
+	if errors.Is(err, errNotOffered) {
+		return fmt.Errorf("%w; stop its consumers first, or they would overwrite the new offsets", err)
 	}
 	if err != nil {
 		return admin.Needs(err, "read", "topic", slices.Sorted(maps.Keys(offsets))...)
 	}
-	err = deleteUnset(ctx, cl, group, share, offsets)
-	if errors.Is(err, kerr.GroupAuthorizationFailed) {
-		return nil // a reset does not need Delete on the group, and consumers take -1 for no offset
+	err = deleteUnset(ctx, cl, group, described.IsQueue, offsets)
+	if errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.GroupSubscribedToTopic) {
+		return nil // a reset needs neither Delete on the group nor an empty one, and consumers take -1 for no offset
 	}
 	return admin.ToDelete.Group(group).Cannot("delete offsets of group", err, "")
 }
@@ -162,8 +193,8 @@ func deleteUnset(ctx context.Context, cl *kgo.Client, group string, share bool, 
 	return cmp.Or(err, deleted.Error())
 }
 
-// checkNoMembers passes a group that is empty or does not exist, and reports if it is a share group.
-func checkNoMembers(ctx context.Context, cl *kgo.Client, group string) (share bool, _ error) {
+// describeForReset returns a plan without offsets. It refuses members that a reset cannot make rejoin.
+func describeForReset(ctx context.Context, cl *kgo.Client, group string) (plan ResetPlan, _ error) {
 	described, err := kadm.NewClient(cl).DescribeGroups(ctx, group)
 	d := described[group]
 	state, members, err := d.State, d.Members, cmp.Or(err, d.Err)
@@ -171,15 +202,69 @@ func checkNoMembers(ctx context.Context, cl *kgo.Client, group string) (share bo
 		var listed ListedGroup
 		if listed, err = FindGroup(ctx, cl, group); err == nil {
 			g := DescribeMembers(ctx, cl, listed)
-			state, members, share, err = g.State, g.Members, g.Type == "share", g.DescribeErr
+			state, members, plan.IsQueue, err = g.State, g.Members, g.Type == "share", g.DescribeErr
 		}
+	} else {
+		plan.NeverJoined = d.ProtocolType == ""
 	}
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return false, admin.ToDescribe.Group(group).Cannot("describe group", err, "")
+		return plan, admin.ToDescribe.Group(group).Cannot("describe group", err, "")
 	}
-	if len(members) > 0 {
-		return false, fmt.Errorf("cannot reset the offsets of group %s: it has %s (state %s); stop its consumers first, "+
+	plan.Members, plan.exists = len(members), err == nil
+	if plan.Members > 0 && (plan.IsQueue || HasOtherProtocol(d.ProtocolType)) {
+		return plan, fmt.Errorf("cannot reset the offsets of group %s: it has %s (state %s); stop its consumers first, "+
 			"or they would overwrite the new offsets", group, admin.Quantity(len(members), "active member"), state)
 	}
-	return share, nil
+	return plan, nil
+}
+
+// resetRequest is a plain commit for a broker that does not know the tag, so that one accepts it only without members.
+func resetRequest(group string, offsets kadm.Offsets) *kmsg.OffsetCommitRequest {
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Group = group
+	req.UnknownTags.Set(offsetreset.Tag, nil)
+	for topic, partitions := range offsets {
+		t := kmsg.OffsetCommitRequestTopic{Topic: topic}
+		for _, o := range partitions {
+			p := kmsg.NewOffsetCommitRequestTopicPartition()
+			p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = o.Partition, o.At, o.LeaderEpoch, &o.Metadata
+			t.Partitions = append(t.Partitions, p)
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	return req
+}
+
+// The refusals of a reset, after which nothing has changed.
+var (
+	errNotOffered = errors.New("its coordinator cannot move a running group: it is Apache Kafka or an older ottla, " +
+		"or the cluster's upgrade is not finalized")
+	errMoved   = errors.New("its offset has just changed; check whether it is still stuck")
+	errPending = errors.New("an open transaction holds its offset in that partition; try again when that has ended")
+)
+
+// MayHaveReset reports whether offsets may have changed although ApplyReset or ApplySkip has failed.
+func MayHaveReset(err error) bool {
+	refusals := []error{errNotOffered, errMoved, errPending, kerr.GroupAuthorizationFailed}
+	return !slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })
+}
+
+func sendReset(ctx context.Context, cl *kgo.Client, req *kmsg.OffsetCommitRequest) error {
+	resp, err := req.RequestWith(ctx, cl)
+	if err == nil {
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+	}
+	switch err {
+	case kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.UnsupportedVersion:
+		err = errNotOffered
+	case offsetreset.ErrMoved:
+		err = errMoved
+	case kerr.UnstableOffsetCommit:
+		err = errPending
+	}
+	return admin.ToRead.Group(req.Group).Cannot("commit the offsets of group", err, "")
 }

@@ -86,8 +86,11 @@ func (f *forecast) deletesFinished(ctx context.Context, topic string, e Edits) b
 	return err == nil && config.UntilFinished(admin.EditConfigs(live[topic].Layers.Override, e))
 }
 
-// ForecastReset is for a reset of offsets. What a queue skips counts as finished.
+// ForecastReset is for a reset of offsets. What a queue skips counts as finished, and a running group acts at once.
 func ForecastReset(ctx context.Context, cl *kgo.Client, plan groupadmin.ResetPlan) []string {
+	if plan.Members > 0 {
+		return []string{plan.Disruption()}
+	}
 	if !plan.IsQueue {
 		return nil
 	}
