@@ -131,8 +131,7 @@ func recordCases(name string, id [16]byte) []testCase {
 	}
 	return []testCase{
 		send(name, produceTo(name, id, nil), on(topic, name, write)).in(0, lastByName),
-		send(name, fetchFrom(name, id), on(topic, name, read)).in(4, lastByName),
-		send(name+", refused", fetchFrom(name, id)).in(0, 3).asExtension(),
+		send(name, fetchFrom(name, id), on(topic, name, read)).in(0, lastByName),
 		send(name, &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: name,
 			Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -2}}}}},
 			on(topic, name, describe)),

@@ -21,7 +21,8 @@ const oldPrefix = "old "
 
 func (c rawCase) isOld() bool { return strings.HasPrefix(c.name, oldPrefix) }
 
-// eachOld makes a case for every version of key that ottla serves and Apache Kafka 4 has removed.
+// eachOld makes a case for every version of key that ottla serves and Apache Kafka 4 has removed. Fetch has
+// oldFetchCases instead, because its messages are compared and not its bytes.
 func eachOld(key int16, name string, talk func(x *exchange, version int16)) (cases []rawCase) {
 	refused := map[kmsg.Key]int16{kmsg.Fetch: 4, kmsg.OffsetCommit: 1, kmsg.OffsetFetch: 1}[kmsg.Key(key)]
 	for v := refused; v < access.Kafka4MinVersions[key]; v++ {
@@ -38,12 +39,13 @@ func TestOldVersionsGetTheAnswersOfKafka39(t *testing.T) {
 
 	t.Run("requests", func(t *testing.T) {
 		peer := formKafkaOf(t, libs, kafka.Options{Nodes: 1, Small: true, Properties: []string{
-			"log.message.downconversion.enable=false", // so that it refuses Fetch 0 to 3
-			"log.retention.ms=-1",                     // rawTime is long ago
+			"log.cleaner.backoff.ms=100",
+			"log.retention.ms=-1", // rawTime is long ago
 			"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
 		}})
-		own := startOttla(t, "--set", "log.retention.ms=-1", "--set", "remote.log.storage.system.enable=false")
-		cases := slices.Concat(rawCases(), oldMessageCases(), oldRequestCases(), refusedVersionCases())
+		own := startOttla(t, "--set", "log.retention.ms=-1", "--set", "remote.log.storage.system.enable=false",
+			"--set", "log.cleaner.backoff.ms=100")
+		cases := slices.Concat(rawCases(), oldMessageCases(), oldFetchCases(), oldRequestCases(), refusedVersionCases())
 		cases = slices.DeleteFunc(cases, func(c rawCase) bool { return !c.isOld() })
 		compareAnswers(t, cases, peer, nodes{own}, "raw_old_differences.txt")
 	})
@@ -146,9 +148,6 @@ func oldRequestCases() []rawCase {
 
 func refusedVersionCases() []rawCase {
 	ask := func(x *exchange, topic string) {
-		for v := range int16(4) {
-			x.ask(v, fetchOf(topic, nowhere, 0))
-		}
 		x.ask(0, commitOf("refused", topic, nowhere, at{0, 1}))
 		x.ask(0, fetchOffsets(0, "refused", topic, nowhere, 0))
 	}

@@ -143,15 +143,18 @@ func TestOldClientsAdministerTopicsAndCommitOffsets(t *testing.T) {
 	})
 }
 
-func TestAConsumerOfOldFormatsFailsAndIsNamed(t *testing.T) {
+func TestAnOldConsumerOfZstdFailsAndIsNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
 		c.form()
 		n := c.nodes[0]
 		n.topic(t, "t", 1)
-		// This client asks ApiVersions first, and sends only a version that is listed.
+		producer := n.client(t, kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+		if err := producer.ProduceSync(t.Context(), kgo.StringRecord(strings.Repeat("z", 999))).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
 		old := n.client(t, kgo.MaxVersions(kversion.V0_10_2()), kgo.ClientID("antique"), kgo.ConsumeTopics("t"))
-		if err := old.PollFetches(t.Context()).Err(); !errors.Is(err, kerr.UnsupportedVersion) {
+		if err := old.PollFetches(t.Context()).Err(); !errors.Is(err, kerr.UnsupportedCompressionType) {
 			t.Fatalf("the consumer got %v", err)
 		}
 		old.Close()

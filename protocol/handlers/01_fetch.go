@@ -1,9 +1,12 @@
 package handlers
 
-// Fetch (key 1), versions 4 to 18: sends consumers the batches of partitions, as they are stored.
+// Fetch (key 1), versions 0 to 18: sends consumers the batches of partitions, as they are stored.
 //
-//	v0  to v3 are refused (unsupported.go)
-//	v4  isolation level, last stable offset, aborted transactions (KIP-98)
+//	v0  messages of format 0, converted from the batches (01_fetch_messages.go)
+//	v1  throttle time
+//	v2  messages of format 1, with timestamps (KIP-32)
+//	v3  max_bytes; the first message may exceed the limits (KIP-74)
+//	v4  record batches, isolation level, last stable offset, aborted transactions (KIP-98)
 //	v5  log start offset (KIP-107)
 //	v6  KAFKA_STORAGE_ERROR is known to the client (KIP-112); before that NOT_LEADER_OR_FOLLOWER
 //	v7  fetch sessions (KIP-227), an error for the whole response

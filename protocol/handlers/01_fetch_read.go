@@ -113,10 +113,17 @@ func (f *fetchCall) readPartition(r *fetchRead, canWait bool) error {
 		CurrentEpoch: p.CurrentLeaderEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
 		OmitEmpty: true, Prefetch: canWait, Checked: f.scanner.Checked,
 	}
-	if answered, err := f.readFromSource(r, o); answered || err != nil {
+	var answered bool
+	var err error
+	if f.c.Version >= batchesSince {
+		answered, err = f.readFromSource(r, o)
+	} else {
+		answered, err = f.readMessages(r, o)
+	}
+	if answered || err != nil {
 		return err
 	}
-	out, size := &f.out, f.out.Size()
+	out, size := &f.out, f.out.Size()+len(r.inline)
 	r.from, r.omitted = out.Range, out.Omitted
 	r.counted = max(int64(size), min(out.Available, int64(p.MaxBytes)))
 	f.setOffsets(r, out.Offsets, protocol.NoBroker)
@@ -194,7 +201,7 @@ func (f *fetchCall) releaseRanges() {
 		if s := f.reads[i].from.Source; s != nil {
 			s.Release()
 		}
-		f.reads[i].from, f.reads[i].omitted = log.Range{}, nil
+		f.reads[i].from, f.reads[i].omitted, f.reads[i].inline = log.Range{}, nil, nil
 	}
 }
 

@@ -38,6 +38,7 @@ type fetchSources struct {
 	// caughtUp is nil unless the consumer is ahead of a leader's log. It becomes true once this node has the quorum's
 	// metadata (confirm_leader.go).
 	caughtUp *atomic.Bool
+	memory   messageMemory
 }
 
 // readSource is what the sources keep about the read of one partition.
@@ -52,7 +53,7 @@ type readSource struct {
 
 // beginPass comes before each pass over the partitions.
 func (f *fetchCall) beginPass() {
-	f.anyFromStore, f.resolvedBytes, f.full = false, 0, false
+	f.anyFromStore, f.resolvedBytes, f.full, f.memory.used = false, 0, false, 0
 	if f.tiered != nil {
 		f.tiered.pending = nil
 	}

@@ -71,6 +71,9 @@ func (p *fakePartition) fill(t testing.TB, n int) []byte {
 
 func TestFetchReads(t *testing.T) {
 	each(t, 1, func(t *testing.T, b *broker, c *client, v int16) {
+		if v < batchesSince {
+			t.Skip("see 01_fetch_messages_test.go")
+		}
 		stored := b.p0.fill(t, 3)
 		resp := ask[*kmsg.FetchResponse](c, v, fetchRequest(v, fetchOf("t", 0, 2)))
 		got := fetched(t, resp)
@@ -233,7 +236,13 @@ func TestFetchWaits(t *testing.T) {
 		}
 		stored = append(stored, b.p1.fill(t, 1)...)
 		resp := answerTo[*kmsg.FetchResponse](c, v, req)
-		if got := resp.Topics[0].Partitions; len(got) != 2 || len(got[0].RecordBatches) != 0 || !bytes.Equal(got[1].RecordBatches, stored) {
+		got := resp.Topics[0].Partitions
+		if len(got) != 2 || len(got[0].RecordBatches) != 0 {
+			t.Fatalf("got %+v", resp)
+		}
+		if v < batchesSince {
+			wantOffsets(t, got[1], 0, 1, 2, 3)
+		} else if !bytes.Equal(got[1].RecordBatches, stored) {
 			t.Errorf("got %+v", resp)
 		}
 	})

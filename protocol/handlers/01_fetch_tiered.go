@@ -117,7 +117,7 @@ func (f *fetchCall) stall(r *fetchRead, o log.ReadOptions, err error) bool {
 		f.setOffsets(r, at, protocol.NoBroker)
 		return true
 	}
-	code := protocol.ErrorCode(err)
+	code := codeForVersion(err, f.c.Version, fetchStorageErrorSince)
 	f.c.Reply.SetError(code)
 	r.result = wire.FailedFetch(r.asked.Index, code)
 	r.result.Aborted = nil
@@ -216,7 +216,7 @@ func (f *fetchCall) unpinCache() {
 	copies, inline := &f.h.tieredCopies, 0
 	for i := range f.reads {
 		r := &f.reads[i]
-		if !r.fromStore || f.borrow(r) {
+		if !r.fromStore || r.from.Source == nil || f.borrow(r) {
 			continue
 		}
 		source, at, size := r.from.Source, r.from.Position, int64(r.from.Size)

@@ -156,6 +156,6 @@ func (r *request) supportedFeatures(ranges map[string]image.FeatureRange) []kmsg
 
 func (r *row) advertise() kmsg.ApiVersionsResponseApiKey {
 	k := kmsg.NewApiVersionsResponseApiKey()
-	k.ApiKey, k.MinVersion, k.MaxVersion = r.key, r.lowestListed(), r.max
+	k.ApiKey, k.MinVersion, k.MaxVersion = r.key, r.min, r.max
 	return k
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/mem"
 	"ottla/internal/ingest"
 	"ottla/protocol"
 	"ottla/protocol/peer"
@@ -28,6 +29,7 @@ type Handlers struct {
 	tieredCopies, tieredLoans atomic.Int64
 	resolvedLoans             atomic.Int64 // likewise, of the cache of shared objects
 	skipped                   skippedReads
+	converting                mem.Semaphore // the memory of the running conversions for Fetch v0 to v3
 	// forwarded counts the queries that wait for the leaders of diskless partitions.
 	forwarded atomic.Int64
 	barriers  sharedBarriers
@@ -50,6 +52,7 @@ func New(o Options) *Handlers {
 	h := &Handlers{
 		Options: o, index: newIndex(served(append(table(), kafkasNodeTable()...), &o)), nodes: served(nodeTable(), &o),
 	}
+	h.converting.Max = convertingLimit()
 	h.router = sync.OnceValue(h.newRouter)
 	return h
 }

@@ -37,19 +37,11 @@ func TestListOffsetsV0ListsFallingOffsets(t *testing.T) {
 func TestRefusedVersionsGetAnErrorAndDoNothing(t *testing.T) {
 	b := newBroker(t)
 	c := b.dial(t)
-	b.p0.fill(t, 1)
-	var codes []int16
-	for v := range int16(4) {
-		p := ask[*kmsg.FetchResponse](c, v, populated(1, v)).Topics[0].Partitions[0]
-		if p.RecordBatches == nil || len(p.RecordBatches) > 0 || p.HighWatermark != -1 {
-			t.Errorf("Fetch v%d: %+v", v, p)
-		}
-		codes = append(codes, p.ErrorCode)
-	}
-	codes = append(codes,
+	codes := []int16{
 		ask[*kmsg.OffsetCommitResponse](c, 0, populated(8, 0)).Topics[0].Partitions[0].ErrorCode,
-		ask[*kmsg.OffsetFetchResponse](c, 0, populated(9, 0)).Topics[0].Partitions[0].ErrorCode)
-	if !slices.Equal(codes, slices.Repeat([]int16{kerr.UnsupportedVersion.Code}, 6)) || len(b.groups.requests()) > 0 {
+		ask[*kmsg.OffsetFetchResponse](c, 0, populated(9, 0)).Topics[0].Partitions[0].ErrorCode,
+	}
+	if !slices.Equal(codes, slices.Repeat([]int16{kerr.UnsupportedVersion.Code}, 2)) || len(b.groups.requests()) > 0 {
 		t.Errorf("error codes %v, and the coordinator got %v", codes, b.groups.requests())
 	}
 }

@@ -25,7 +25,7 @@ func table() []row {
 		direct(0, upTo(0, 13), everywhere, dataFrame, later, // 0 Produce
 			asks(onTopic(protocol.OpWrite), onTransactionalID(protocol.OpWrite), onGroup(protocol.OpRead)),
 			(*Handlers).produce).when(hasBroker),
-		direct(1, upTo(4, 18), everywhere, metadataFrame, later, // 1 Fetch
+		direct(1, upTo(0, 18), everywhere, metadataFrame, later, // 1 Fetch
 			asks(onTopic(protocol.OpRead)), (*Handlers).fetch),
 		api(upTo(0, 11), everywhere, metadataFrame, later, // 2 ListOffsets
 			asks(onTopic(protocol.OpDescribe)), listOffsets).when(hasBroker),
@@ -369,9 +369,6 @@ func SupportTable(o Options) string {
 		v := fmt.Sprintf("%d–%d", r.min, r.max)
 		if r.min == r.max {
 			v = fmt.Sprint(r.min)
-		}
-		if r.lowestListed() != r.min {
-			v += fmt.Sprintf(" (advertised from %d)", r.lowestListed())
 		}
 		answered := [...]string{now: "at once", later: "may wait"}[r.order]
 		fmt.Fprintf(&b, "| %d | %s | %s | %s | %s |\n", r.key, kmsg.NameForKey(r.key), v, r.access, answered)

@@ -8,8 +8,11 @@ import (
 )
 
 const (
-	minFetchVersion       = 4
+	minFetchVersion       = 0
 	maxFetchVersion       = 18
+	fetchThrottle         = 1
+	fetchMaxBytes         = 3
+	fetchIsolation        = 4
 	fetchLogStart         = 5
 	fetchSessions         = 7
 	fetchLeaderEpoch      = 9
@@ -33,10 +36,10 @@ const (
 // UnknownHighWatermark is what a fetcher sends that does not tell its high watermark (before version 18, KIP-1166).
 const UnknownHighWatermark protocol.Offset = math.MaxInt64
 
-// FetchScanner reads the body of a Fetch request of version 4 to 18 in place.
+// FetchScanner reads the body of a Fetch request of version 0 to 18 in place.
 //
-//	replica_id int32 (v4–14) · max_wait_ms int32 · min_bytes int32 · max_bytes int32 · isolation int8 · session_id int32, session_epoch int32 (v7+)
-//	topics [ topic string (v4–12) or topic_id uuid (v13+)
+//	replica_id int32 (v0–14) · max_wait_ms int32 · min_bytes int32 · max_bytes int32 (v3+) · isolation int8 (v4+) · session_id int32, session_epoch int32 (v7+)
+//	topics [ topic string (v0–12) or topic_id uuid (v13+)
 //	         partitions [ partition int32 · current_leader_epoch int32 (v9+) · fetch_offset int64 · last_fetched_epoch int32 (v12+) · log_start_offset int64 (v5+)
 //	                      partition_max_bytes int32 · tags: 0 replica_directory_id uuid (v17+), 1 high_watermark int64 (v18+) ] · tags ]
 //	forgotten (v7+) [ topic or topic_id · partitions [int32] · tags ] · rack_id string (v11+)
@@ -105,7 +108,13 @@ func (s *FetchScanner) readFront() {
 	if s.version < fetchReplicaState {
 		s.ReplicaID = protocol.BrokerID(s.c.int32())
 	}
-	s.MaxWaitMs, s.MinBytes, s.MaxBytes, s.Isolation = s.c.int32(), s.c.int32(), s.c.int32(), s.c.int8()
+	s.MaxWaitMs, s.MinBytes, s.MaxBytes = s.c.int32(), s.c.int32(), math.MaxInt32
+	if s.version >= fetchMaxBytes {
+		s.MaxBytes = s.c.int32()
+	}
+	if s.version >= fetchIsolation {
+		s.Isolation = s.c.int8()
+	}
 	if s.version >= fetchSessions {
 		s.SessionID, s.SessionEpoch = s.c.int32(), s.c.int32()
 	}

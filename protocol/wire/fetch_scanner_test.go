@@ -105,7 +105,7 @@ func TestFetchScannerReadsWhatKmsgWrites(t *testing.T) {
 func TestFetchScannerRefuses(t *testing.T) {
 	r := random(t)
 	var s FetchScanner
-	for _, version := range []int16{-1, 0, 3, 19} {
+	for _, version := range []int16{-1, 19} {
 		if err := s.Reset(version, nil); !errors.Is(err, ErrUnsupported) {
 			t.Errorf("version %d: %v", version, err)
 		}

@@ -6,16 +6,16 @@ import (
 	"ottla/protocol"
 )
 
-// FetchWriter appends the body of a Fetch response of version 4 to 18. It keeps nothing but the version: every method appends to b and returns it, and the caller keeps the order
+// FetchWriter appends the body of a Fetch response of version 0 to 18. It keeps nothing but the version: every method appends to b and returns it, and the caller keeps the order
 //
 //	Begin { Topic { Partition, the records themselves, EndPartition }... EndTopic }... End
 //
 // and says counts where arrays begin. Only the length of the records is written here: the caller sends the bytes behind it from wherever they are.
 //
-//	throttle_time_ms int32 · error_code int16, session_id int32 (v7+)
-//	responses [ topic string (v4–12) or topic_id uuid (v13+)
-//	            partitions [ partition int32 · error_code int16 · high_watermark int64 · last_stable_offset int64 · log_start_offset int64 (v5+)
-//	                         aborted_transactions nullable [ producer_id int64 · first_offset int64 · tags ] · preferred_read_replica int32 (v11+) · records nullable bytes
+//	throttle_time_ms int32 (v1+) · error_code int16, session_id int32 (v7+)
+//	responses [ topic string (v0–12) or topic_id uuid (v13+)
+//	            partitions [ partition int32 · error_code int16 · high_watermark int64 · last_stable_offset int64 (v4+) · log_start_offset int64 (v5+)
+//	                         aborted_transactions (v4+) nullable [ producer_id int64 · first_offset int64 · tags ] · preferred_read_replica int32 (v11+) · records nullable bytes
 //	                         tags: 0 diverging_epoch, 1 current_leader, 2 snapshot_id, protocol.AgeTag (v12+) ] · tags ]
 //	tags: 0 node_endpoints (v16+)
 type FetchWriter struct{ Version int16 }
@@ -55,7 +55,9 @@ var noAborted = []protocol.AbortedTransaction{}
 
 // Begin opens the body. Before version 7 there is neither an error for the whole request nor a session.
 func (w FetchWriter) Begin(b []byte, throttleMs int32, code int16, sessionID int32, topics int) []byte {
-	b = appendInt32(b, throttleMs)
+	if w.Version >= fetchThrottle {
+		b = appendInt32(b, throttleMs)
+	}
 	if w.Version >= fetchSessions {
 		b = appendInt16(b, code)
 		b = appendInt32(b, sessionID)
@@ -78,6 +80,9 @@ func (w FetchWriter) Partition(b []byte, r *FetchResult) []byte {
 	b = appendInt32(b, r.Partition)
 	b = appendInt16(b, r.ErrorCode)
 	b = appendInt64(b, int64(r.HighWatermark))
+	if w.Version < fetchIsolation {
+		return appendLength(b, r.RecordsSize, false)
+	}
 	b = appendInt64(b, int64(r.LastStable))
 	if w.Version >= fetchLogStart {
 		b = appendInt64(b, int64(r.LogStart))

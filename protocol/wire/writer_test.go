@@ -192,7 +192,7 @@ func TestWritersLeaveOutWhatTheVersionHasNot(t *testing.T) {
 		}
 		p := resp.Topics[0].Partitions[0]
 		if (len(resp.Brokers) == 1) != (version >= 16) || (p.CurrentLeader.LeaderID == 1) != (version >= 12) || p.ErrorCode != 6 || p.HighWatermark != -1 ||
-			p.RecordBatches == nil || p.AbortedTransactions == nil {
+			p.RecordBatches == nil || (p.AbortedTransactions == nil) != (version < fetchIsolation) {
 			t.Errorf("fetch version %d: %+v", version, resp)
 		}
 	}

@@ -42,12 +42,10 @@ def write_pinned() -> None:
             sent.append(f"{version} {codec} ".encode() * 20)
             producer.send("pinned", sent[-1]).get()
             producer.close()
-    consumer = kafka.KafkaConsumer("pinned", bootstrap_servers=BROKER, auto_offset_reset="earliest")
-    print("read", sum(next(consumer).value == value for value in sent))
-    try:
-        next(kafka.KafkaConsumer("pinned", bootstrap_servers=BROKER, api_version=(0, 10)))
-    except kafka.errors.KafkaError as e:
-        print(type(e).__name__)
+    for version in (None, (0, 8, 2), (0, 9), (0, 10)):
+        consumer = kafka.KafkaConsumer("pinned", bootstrap_servers=BROKER, api_version=version,
+                                       auto_offset_reset="earliest")
+        print("read", sum(next(consumer).value == value for value in sent))
 
 
 async def guess() -> None:
