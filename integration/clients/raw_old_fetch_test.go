@@ -113,6 +113,7 @@ func oldFetchCases() (cases []rawCase) {
 	add("a record above the limit", with("", batchOf("a"), large, batchOf("b")), from(0, 500))
 	add("a batch above the limit", with("", batchOf(strings.Repeat("x", 300), strings.Repeat("y", 300))), from(0, 500))
 	add("transactions", fillWithTransactions, all)
+	add("from a marker", fillWithTransactions, from(1, 1<<20))
 	add("a marker at the limit", fillWithTransactions, from(0, 100))
 	add("compacted", compacted(kgo.CodecNone), all)
 	add("compacted and compressed", compacted(kgo.CodecGzip), all)
@@ -135,7 +136,7 @@ func oldFetchCases() (cases []rawCase) {
 
 // fillWithTransactions writes a committed, an aborted and an open transaction, each of one record.
 func fillWithTransactions(x *exchange, topic string) {
-	id, producer := x.topic(topic, 1), x.transact(topic)
+	id, producer := x.topic(topic, 1, fmt.Sprint("segment.ms=", math.MaxInt64)), x.transact(topic)
 	for sequence := range int32(3) {
 		producer.concluded(3, producer.additionOf(producer.epoch, topic, 0))
 		producer.produce(9, topic, id, 0, producer.epoch, sequence)
