@@ -132,11 +132,7 @@ func (x *index) evaluateAny(q *query, of protocol.ResourceType) verdict {
 		return wildcard
 	}
 	t.grantedOnce.Do(t.listGrants)
-	principals := []protocol.Principal{q.principal, everyone}
-	for _, name := range (q.claimed + q.listed).Names() {
-		principals = append(principals, protocol.Principal{Type: protocol.GroupType, Name: name})
-	}
-	for _, principal := range principals {
+	for _, principal := range q.appendGroups([]protocol.Principal{q.principal, everyone}) {
 		for _, p := range t.granted[principal] {
 			v := t.evaluatePrefixes(q, p.Name)
 			if p.Type == acl.Literal {

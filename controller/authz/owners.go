@@ -92,12 +92,8 @@ func (x *index) noteMention(e acl.Entry, in *team.Team) {
 
 // identities returns a principal and its groups, as ACLs name them.
 func (x *index) identities(p protocol.Principal) []protocol.Principal {
-	all := []protocol.Principal{p.WithoutGroups()}
 	q := x.query(p, netip.Addr{}, protocol.OpAll)
-	for _, name := range (q.claimed + q.listed).Names() {
-		all = append(all, protocol.Principal{Type: protocol.GroupType, Name: name})
-	}
-	return all
+	return q.appendGroups([]protocol.Principal{q.principal})
 }
 
 func refuse(format string, args ...any) error {

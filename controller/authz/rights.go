@@ -2,6 +2,7 @@ package authz
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"ottla/internal/meta/team"
@@ -18,11 +19,7 @@ func (a *Authorizer) Rights(on protocol.Resource, ops []protocol.Operation) (rig
 	if x == nil {
 		return nil
 	}
-	supers := make([]protocol.Principal, 0, len(a.superUsers))
-	for p := range a.superUsers {
-		supers = append(supers, p)
-	}
-	for _, p := range x.withMembers(append(x.usersOf(on), supers...)) {
+	for _, p := range x.withMembers(slices.AppendSeq(x.usersOf(on), maps.Keys(a.superUsers))) {
 		right := team.Right{Principal: p.String()}
 		for _, op := range ops {
 			if a.allowedAnywhere(x, p, op, on) {
@@ -41,6 +38,7 @@ func (a *Authorizer) Rights(on protocol.Resource, ops []protocol.Operation) (rig
 
 // sourcesOf names what allows p anything on a resource, apart from what everyone is allowed.
 func (a *Authorizer) sourcesOf(x *index, p protocol.Principal, on protocol.Resource) (sources []string) {
+	of, entries := x.teams.Of(on), x.aclsOf(on)
 	for _, id := range x.identities(p) {
 		as := ""
 		if id != p {
@@ -49,10 +47,10 @@ func (a *Authorizer) sourcesOf(x *index, p protocol.Principal, on protocol.Resou
 		if a.superUsers[id] {
 			sources = append(sources, config.SuperUsers+as)
 		}
-		if t := x.teams.Of(on); t != nil && slices.Contains(t.Owners, id.String()) {
-			sources = append(sources, "owns team "+t.Name+as)
+		if of != nil && slices.Contains(of.Owners, id.String()) {
+			sources = append(sources, "owns team "+of.Name+as)
 		}
-		for _, e := range x.aclsOf(on) {
+		for _, e := range entries {
 			if e.Principal == id.String() && e.Permission == acl.Allow {
 				sources = append(sources, "ACL"+as+fromHost(e.Host))
 			}

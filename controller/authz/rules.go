@@ -41,6 +41,14 @@ func (x *index) query(p protocol.Principal, host netip.Addr, op protocol.Operati
 	return q
 }
 
+// appendGroups appends the user's groups, as ACLs name them.
+func (q *query) appendGroups(to []protocol.Principal) []protocol.Principal {
+	for _, name := range (q.claimed + q.listed).Names() {
+		to = append(to, protocol.Principal{Type: protocol.GroupType, Name: name})
+	}
+	return to
+}
+
 func (q *query) isIn(group protocol.Groups) bool { return q.claimed.Has(group) || q.listed.Has(group) }
 
 // operations is a set: bit n stands for the operation with the wire code n.

@@ -278,13 +278,13 @@ func (d *decision) assign(t *kmsg.CreateTopicsRequestTopic) (assignments []assig
 	return assignments, chosen, nil
 }
 
-// standardFactor is how many replicas a partition gets where nobody says otherwise and there are enough brokers.
-const standardFactor = 3
+const standardFactor = image.StandardFactor
 
 // chooseFactor is default.replication.factor where an administrator set it; else it is ours to choose, and to raise when nodes join.
 func (d *decision) chooseFactor() (factor int, chosen bool) {
-	factor = d.view.DefaultFactor(d.broker())
-	if d.broker().IsSet("default.replication.factor") {
+	broker := d.broker()
+	factor = d.view.DefaultFactor(broker)
+	if broker.IsSet("default.replication.factor") {
 		return factor, false
 	}
 	return min(factor, d.mostReplicas()), true

@@ -23,7 +23,7 @@ func (d *decision) admitPartitions(topic string, count int) error {
 		return err
 	}
 	if _, ofTeam := d.partitionsOf(topic); ofTeam != nil {
-		ofTeam.live += count
+		ofTeam.Partitions += count
 	}
 	d.newPartitions += count
 	d.purgeForPartitions(int64(d.view.PartitionCount()+d.newPartitions) - d.broker().Int("ottla.partitions.max"))

@@ -19,13 +19,11 @@ import (
 // teamState is what one decision has worked out about teams.
 type teamState struct {
 	rules      *image.Rulebook                // nil until wanted
-	partitions map[*team.Team]*teamPartitions // nil until wanted
+	partitions map[*team.Team]*image.TeamSize // nil until wanted
 	growing    []teamShare
 	// isRestore says that checkRestoreForTeam has checked the topic that is being created.
 	isRestore bool
 }
-
-type teamPartitions struct{ live, trashed int }
 
 // checkRules refuses a topic that breaks a rule. before is nil for a new one. A mirror's copy follows its source.
 func (d *decision) checkRules(after image.TopicShape, before *image.TopicShape) error {
@@ -55,23 +53,13 @@ func (d *decision) checkRulesOfChange(topic string, change func(*image.TopicShap
 
 // partitionsOf returns the counts of a topic's team, which include what the decision has admitted. Both are nil if
 // the topic has no team.
-func (d *decision) partitionsOf(topic string) (*team.Team, *teamPartitions) {
+func (d *decision) partitionsOf(topic string) (*team.Team, *image.TeamSize) {
 	of := d.view.Teams().OfTopic(topic)
 	if of == nil {
 		return nil, nil
 	}
 	if d.teams.partitions == nil {
-		d.teams.partitions = map[*team.Team]*teamPartitions{}
-		for _, t := range d.view.Teams().Teams() {
-			d.teams.partitions[t] = new(teamPartitions)
-		}
-		for owner, t := range d.view.TeamTopics() {
-			if counts := d.teams.partitions[owner]; t.Trashed == nil {
-				counts.live += len(t.Partitions)
-			} else {
-				counts.trashed += len(t.Partitions)
-			}
-		}
+		d.teams.partitions = d.view.TeamSizes()
 	}
 	return of, d.teams.partitions[of]
 }
@@ -82,13 +70,14 @@ func (d *decision) checkTeamPartitions(topic string, live, total int) error {
 	of, has := d.partitionsOf(topic)
 	switch {
 	case of == nil || d.byMirror:
-	case live > 0 && int64(has.live+live) > of.PartitionLimit():
+	case live > 0 && int64(has.Partitions+live) > of.PartitionLimit():
 		return protocol.Errorf(kerr.PolicyViolation, "Team %s has %d partitions and the request needs %d more, but its "+
 			"limit is %d. Delete unused topics, or have --max-partitions of the team raised.",
-			of.Name, has.live, live, of.PartitionLimit())
-	case total > 0 && int64(has.live+has.trashed+total)-of.PartitionLimit() > of.PartitionLimit():
+			of.Name, has.Partitions, live, of.PartitionLimit())
+	case total > 0 && int64(has.Partitions+has.TrashedPartitions+total)-of.PartitionLimit() > of.PartitionLimit():
 		return protocol.Errorf(kerr.PolicyViolation, "Team %s has %d partitions in the trash. With those it may have "+
-			"twice its limit of %d. Free some with `ottla trash purge`.", of.Name, has.trashed, of.PartitionLimit())
+			"twice its limit of %d. Free some with `ottla trash purge`.",
+			of.Name, has.TrashedPartitions, of.PartitionLimit())
 	}
 	return nil
 }

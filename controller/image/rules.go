@@ -81,12 +81,15 @@ func bind(of *team.Team, isDefault bool, texts ...string) (bounds []bound) {
 	return bounds
 }
 
+// StandardFactor is how many replicas a partition gets by default, if there are enough brokers.
+const StandardFactor = 3
+
 // DefaultFactor is the replication factor of a topic that names none, while the cluster has enough brokers.
 func (i *Image) DefaultFactor(broker config.Values) int {
 	if broker.IsSet("default.replication.factor") {
 		return int(broker.Int("default.replication.factor"))
 	}
-	return max(1, min(3, len(i.brokers)))
+	return max(1, min(StandardFactor, len(i.brokers)))
 }
 
 func (b *Rulebook) boundsOf(t *team.Team) []bound {

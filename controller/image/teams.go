@@ -55,6 +55,29 @@ func (i *Image) TeamTopics() iter.Seq2[*team.Team, *Topic] {
 	}
 }
 
+// TeamSize counts the topics of a team.
+type TeamSize struct {
+	Topics, Partitions int // without the trash
+	TrashedPartitions  int
+}
+
+// TeamSizes returns a new entry for every team.
+func (i *Image) TeamSizes() map[*team.Team]*TeamSize {
+	sizes := map[*team.Team]*TeamSize{}
+	for _, t := range i.teams.Teams() {
+		sizes[t] = new(TeamSize)
+	}
+	for of, t := range i.TeamTopics() {
+		if size := sizes[of]; t.Trashed == nil {
+			size.Topics++
+			size.Partitions += len(t.Partitions)
+		} else {
+			size.TrashedPartitions += len(t.Partitions)
+		}
+	}
+	return sizes
+}
+
 // TeamBytes is what a team stores, as the brokers that are not fenced have last reported it.
 func (i *Image) TeamBytes(name string) int64 { return i.teamBytes[name] }
 
@@ -150,7 +173,7 @@ func (e *editor) indexTeams() {
 	}
 	bytesChanged := teamsChanged || e.touchedBrokers != nil
 	for r := range e.ownedConfigs {
-		bytesChanged = bytesChanged || r.isTeamUsage()
+		bytesChanged = bytesChanged || strings.HasPrefix(r.name, teamBytesResources)
 	}
 	if !bytesChanged {
 		return

@@ -21,10 +21,7 @@ import (
 
 // rateOf returns a team's limit for quota.ProducerBytes or quota.ConsumerBytes, or 0.
 func rateOf(t *team.Team, kind quota.Kind) float64 {
-	switch {
-	case t == nil:
-		return 0
-	case kind == quota.ProducerBytes:
+	if kind == quota.ProducerBytes {
 		return float64(t.ProduceRate)
 	}
 	return float64(t.FetchRate)

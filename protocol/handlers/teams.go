@@ -76,23 +76,19 @@ func (c *privateCall) decideForTeams(d team.Decision) (any, error) {
 // listTeams shows all teams to a caller who may describe the cluster, and otherwise the caller's own.
 func (c *privateCall) listTeams(topicsOf string) (answer team.Answer) {
 	img, s := c.Controller.Image(), c.quietReach(protocol.OpDescribe)
+	sizes := img.TeamSizes()
 	for _, t := range img.Teams().Teams() {
-		if s.has(t) {
-			answer.Teams = append(answer.Teams, team.Status{Team: *t, Owned: s.owns(t), Bytes: img.TeamBytes(t.Name)})
+		if !s.has(t) {
+			continue
 		}
-	}
-	byName := map[string]*team.Status{}
-	for i := range answer.Teams {
-		byName[answer.Teams[i].Name] = &answer.Teams[i]
-	}
-	for of, t := range img.TeamTopics() {
-		if status := byName[of.Name]; status != nil && t.Trashed == nil {
-			status.TopicCount++
-			status.Partitions += len(t.Partitions)
+		status := team.Status{
+			Team: *t, Owned: s.owns(t), Bytes: img.TeamBytes(t.Name),
+			TopicCount: sizes[t].Topics, Partitions: sizes[t].Partitions,
 		}
-	}
-	if status := byName[topicsOf]; status != nil {
-		c.detailTeam(img, status)
+		if t.Name == topicsOf {
+			c.detailTeam(img, &status)
+		}
+		answer.Teams = append(answer.Teams, status)
 	}
 	for _, g := range img.Teams().Groups() {
 		if s.hasName(g.Name) {

@@ -72,12 +72,7 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	if img.Teams() == nil {
 		return
 	}
-	live := map[*team.Team]int64{}
-	for of, t := range img.TeamTopics() {
-		if t.Trashed == nil {
-			live[of] += int64(len(t.Partitions))
-		}
-	}
+	sizes := img.TeamSizes()
 	m.mu.Lock()
 	transferred := maps.Clone(m.transferred)
 	m.mu.Unlock()
@@ -90,7 +85,7 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 			to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value), t.Name)
 		}
 		gauge(storedBytes, img.TeamBytes(t.Name))
-		gauge(partitions, live[t])
+		gauge(partitions, int64(sizes[t].Partitions))
 		gauge(maxPartitions, t.PartitionLimit())
 		if t.MaxBytes > 0 {
 			gauge(maxBytes, t.MaxBytes)
