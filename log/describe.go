@@ -67,7 +67,8 @@ func (d *directory) describeLogs(load bool) (all []LogInfo) {
 }
 
 // SizesOf returns the bytes of each log whose topic is wanted, without trimmed records. Those stay on the disk until
-// their segment goes, so a log counts at least half of its size there. It loads those logs, and no others.
+// their segment goes, so a log counts at least half of its size there, and SizesOf then hastens that segment's end.
+// It loads those logs, and no others.
 func (s *Store) SizesOf(wanted func(protocol.TopicID) bool) map[protocol.TopicIDPartition]int64 {
 	sizes := map[protocol.TopicIDPartition]int64{}
 	for _, d := range s.dirs {
@@ -76,8 +77,12 @@ func (s *Store) SizesOf(wanted func(protocol.TopicID) bool) map[protocol.TopicID
 		d.mu.Unlock()
 		for _, l := range logs {
 			if id := l.TopicID(); d.err() == nil && wanted(id) {
-				size := max(l.untrimmedSize(), l.Size()/2)
-				sizes[protocol.TopicIDPartition{ID: id, Partition: l.TopicPartition().Partition}] = size
+				untrimmed, size := l.untrimmedSize(), l.Size()
+				if size-untrimmed > max(untrimmed, minReclaimBytes) {
+					l.reclaimTrimmed()
+				}
+				partition := protocol.TopicIDPartition{ID: id, Partition: l.TopicPartition().Partition}
+				sizes[partition] = max(untrimmed, size/2)
 			}
 		}
 	}

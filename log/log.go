@@ -45,6 +45,8 @@ type Log struct {
 	cleaning   cleanerState
 	corruption corruption
 
+	reclaimBelow atomic.Int64 // the log start offset at the last reclaimTrimmed
+
 	// mu orders appends. It is held across a write to the page cache, but not across a flush.
 	mu           sync.Mutex
 	appending    appendState

@@ -61,6 +61,17 @@ func (l *Log) Erase(to protocol.Offset) error {
 	return err
 }
 
+// minReclaimBytes keeps frequent small trims from causing tiny segments.
+const minReclaimBytes = 1 << 20
+
+// reclaimTrimmed has retention checked at once, and the active segment rolled if it has trimmed records. That segment
+// would otherwise keep them until appends have filled it, and a team at its limit of bytes cannot append.
+func (l *Log) reclaimTrimmed() {
+	if start := int64(l.LogStartOffset()); l.reclaimBelow.Swap(start) != start {
+		l.CheckLocalRetention()
+	}
+}
+
 // retention deletes the oldest segments of one log, in three steps: advance moves the start offsets past
 // them, the caller checkpoints that, and drop removes the files.
 type retention struct {
@@ -90,18 +101,22 @@ func (r retention) advance() ([]*segment.Segment, error) {
 	return old, errors.Join(err, rollErr, keptErr)
 }
 
-// rollIfFinished rolls the active segment once the queues have finished a part of it, or all its records are
-// deleted or compacted in the bucket, because only whole segments can be deleted.
+// rollIfFinished rolls the active segment once the queues have finished a part of it, reclaimTrimmed has asked for
+// that, or all its records are deleted or compacted in the bucket, because only whole segments can be deleted.
 func (r retention) rollIfFinished() error {
 	l := r.log
 	emptied := l.start.local() >= protocol.Offset(l.end.Load()) && l.tp != metadataLog
-	if !l.config.Load().UntilFinished && !emptied {
+	below := min(protocol.Offset(l.reclaimBelow.Load()), l.start.local())
+	if l.config.Load().UntilFinished || emptied {
+		below = l.start.local()
+	}
+	if below == 0 {
 		return nil
 	}
 	l.mu.Lock()
 	active := l.active()
 	l.mu.Unlock()
-	if active == nil || active.Size() == 0 || active.Base() >= l.start.local() {
+	if active == nil || active.Size() == 0 || active.Base() >= below {
 		return nil
 	}
 	return r.roll(active, nowMs())

@@ -40,6 +40,11 @@ func deleteTopic(name string) *kmsg.DeleteTopicsRequest {
 	return &kmsg.DeleteTopicsRequest{TopicNames: []string{name}, TimeoutMillis: timeoutMs}
 }
 
+func trimTopic(name string, before int64) *kmsg.DeleteRecordsRequest {
+	return &kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{
+		{Topic: name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}}}}}
+}
+
 func growTopic(name string, count int32) *kmsg.CreatePartitionsRequest {
 	return &kmsg.CreatePartitionsRequest{TimeoutMillis: timeoutMs,
 		Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: count}}}
@@ -48,14 +53,16 @@ func growTopic(name string, count int32) *kmsg.CreatePartitionsRequest {
 func wantViolation(t *testing.T, resp kmsg.Response, text string) {
 	t.Helper()
 	got := Inspect(resp)
-	if !slices.Contains(got.Codes, kerr.PolicyViolation.Code) || !strings.Contains(strings.Join(got.Strings, " "), text) {
+	hasText := strings.Contains(strings.Join(got.Strings, " "), text)
+	if !slices.Contains(got.Codes, kerr.PolicyViolation.Code) || !hasText {
 		t.Errorf("got the codes %v and %q, want POLICY_VIOLATION and %q", got.Codes, got.Strings, text)
 	}
 }
 
 func TestRulesBindEveryChangeOfATopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, admin, alice, _ := startTeams(t, 3, team.Team{Rules: []string{"partitions<=4", "replicas<=3", `name~pay\.[a-z]+`}})
+		rules := []string{"partitions<=4", "replicas<=3", `name~pay\.[a-z]+`}
+		_, admin, alice, _ := startTeams(t, 3, team.Team{Rules: rules})
 		standard := func(name string, partitions int32) *kmsg.CreateTopicsRequest {
 			req := createTopic(name, partitions)
 			req.Topics[0].ReplicationFactor = -1
@@ -71,16 +78,22 @@ func TestRulesBindEveryChangeOfATopic(t *testing.T) {
 			"ottla.durability": "memory", "min.insync.replicas": "1", "unclean.leader.election.enable": "true",
 			"segment.bytes": "100", "segment.ms": "1", "max.compaction.lag.ms": "1",
 		} {
-			wantViolation(t, alice.Ask(1, setConfig(kmsg.ConfigResourceTypeTopic, "pay.orders", name, value)), name+" is "+value)
+			wantViolation(t, alice.Ask(1, setConfig(kmsg.ConfigResourceTypeTopic, "pay.orders", name, value)),
+				name+" is "+value)
 		}
 		leavesBackup := standard("pay.hidden", 1)
-		leavesBackup.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "ottla.backup.exclude", Value: new("true")}}
+		leavesBackup.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{
+			{Name: "ottla.backup.exclude", Value: new("true")},
+		}
 		wantViolation(t, alice.Ask(7, leavesBackup), "ottla.backup.exclude=false")
 
-		admin.MustSucceed(1, setConfig(kmsg.ConfigResourceTypeBroker, "", "ottla.topic.rules", "retention.ms<=1000;replicas>=2"))
-		wantViolation(t, admin.Ask(7, standard("plain", 1)), "retention.ms is 604800000, but the rule is retention.ms<=1000")
+		admin.MustSucceed(1,
+			setConfig(kmsg.ConfigResourceTypeBroker, "", "ottla.topic.rules", "retention.ms<=1000;replicas>=2"))
+		wantViolation(t, admin.Ask(7, standard("plain", 1)),
+			"retention.ms is 604800000, but the rule is retention.ms<=1000")
 		alice.MustSucceed(1, setConfig(kmsg.ConfigResourceTypeTopic, "pay.orders", "max.message.bytes", "2000"))
-		wantViolation(t, alice.Ask(1, setConfig(kmsg.ConfigResourceTypeTopic, "pay.orders", "retention.ms", "-1")), "ottla.topic.rules")
+		wantViolation(t, alice.Ask(1, setConfig(kmsg.ConfigResourceTypeTopic, "pay.orders", "retention.ms", "-1")),
+			"ottla.topic.rules")
 		wantViolation(t, admin.Ask(0, &kmsg.AlterPartitionAssignmentsRequest{
 			TimeoutMillis: timeoutMs, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "pay.orders",
 				Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{1}}}}},
@@ -113,7 +126,9 @@ func TestATeamAtItsLimitOfBytesKeepsItsRecordsAndLeavesItsNeighbourAlone(t *test
 		ledByFirst := func(owner *Conn, name string) [16]byte {
 			req := createTopic(name, -1)
 			req.Topics[0].ReplicationFactor = -1
-			req.Topics[0].ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2, 3}}}
+			req.Topics[0].ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{
+				{Replicas: []int32{1, 2, 3}},
+			}
 			return owner.MustSucceed(7, req).(*kmsg.CreateTopicsResponse).Topics[0].TopicID
 		}
 		ours, theirs := ledByFirst(alice, "pay.a"), ledByFirst(bob, "ship.a")
@@ -123,13 +138,15 @@ func TestATeamAtItsLimitOfBytesKeepsItsRecordsAndLeavesItsNeighbourAlone(t *test
 		time.Sleep(5 * time.Second)
 		wantViolation(t, alice.Ask(13, produceBytes("pay.a", ours, 1)), "Team payments has reached its limit of 100 kB")
 		bob.MustSucceed(13, produceBytes("ship.a", theirs, 500_000))
-		if got := alice.MustSucceed(17, fetchFrom("pay.a", ours)).(*kmsg.FetchResponse).Topics[0].Partitions[0]; got.HighWatermark != 2 ||
-			got.LogStartOffset != 0 || len(got.RecordBatches) < 60_000 {
-			t.Errorf("the full team reads %d bytes of the offsets %d to %d", len(got.RecordBatches), got.LogStartOffset, got.HighWatermark)
+		got := alice.MustSucceed(17, fetchFrom("pay.a", ours)).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		if got.HighWatermark != 2 || got.LogStartOffset != 0 || len(got.RecordBatches) < 60_000 {
+			t.Errorf("the full team reads %d bytes of the offsets %d to %d",
+				len(got.RecordBatches), got.LogStartOffset, got.HighWatermark)
 		}
 		time.Sleep(5 * time.Second)
 		s := c.login(2, "alice").teams(team.Request{TopicsOf: "payments"}).Teams
-		if len(s) != 1 || s[0].Bytes/1000 != 120 || s[0].Topics[0].WrittenMs == 0 || s[0].Topics[0].ReadMs <= s[0].Topics[0].WrittenMs {
+		if len(s) != 1 || s[0].Bytes/1000 != 120 || s[0].Topics[0].WrittenMs == 0 ||
+			s[0].Topics[0].ReadMs <= s[0].Topics[0].WrittenMs {
 			t.Errorf("another broker shows %+v", s)
 		}
 
@@ -145,14 +162,31 @@ func TestATeamAtItsLimitOfBytesKeepsItsRecordsAndLeavesItsNeighbourAlone(t *test
 		alice.MustSucceed(13, produceBytes("pay.b", again, 1))
 		time.Sleep(5 * time.Second)
 		wantViolation(t, alice.Ask(13, produceBytes("pay.b", again, 1)), "Trim")
-		alice.MustSucceed(2, &kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{
-			{Topic: "pay.b", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 2}}}}})
+		alice.MustSucceed(2, trimTopic("pay.b", 2))
 		time.Sleep(5 * time.Second)
 		alice.MustSucceed(13, produceBytes("pay.b", again, 100_000))
-		alice.MustSucceed(2, &kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{
-			{Topic: "pay.b", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}})
+		alice.MustSucceed(2, trimTopic("pay.b", -1))
 		time.Sleep(5 * time.Second)
 		wantViolation(t, alice.Ask(13, produceBytes("pay.b", again, 1)), "its limit") // twice the limit is on the disk
+	})
+}
+
+// All of these records would fit into one segment, which only an append to a full segment would roll.
+func TestATeamThatKeepsTrimmingNeverReachesItsLimitOfBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, _, alice, _ := startTeams(t, 1, team.Team{MaxBytes: 4_000_000})
+		id := CreateTopic(alice, "pay.a", 1)
+		for offset := range int64(24) {
+			alice.MustSucceed(13, produceBytes("pay.a", id, 500_000))
+			alice.MustSucceed(2, trimTopic("pay.a", offset))
+			time.Sleep(5 * time.Second)
+		}
+		last := fetchFrom("pay.a", id)
+		last.Topics[0].Partitions[0].FetchOffset = 23
+		got := alice.MustSucceed(17, last).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		if len(got.RecordBatches) < 500_000 {
+			t.Errorf("the record that was not trimmed has %d bytes", len(got.RecordBatches))
+		}
 	})
 }
 
@@ -198,8 +232,8 @@ func TestATeamCannotUseUpTheClustersACLs(t *testing.T) {
 		for i := range 3 {
 			alice.add(rule(allow, "pay.app", read, topic, fmt.Sprint("pay.", i)))
 		}
-		wantViolation(t, alice.Ask(3, &kmsg.CreateACLsRequest{Creations: []ACL{rule(allow, "x", read, topic, "pay.x")}}),
-			"Team payments may have 3 ACLs")
+		fourth := &kmsg.CreateACLsRequest{Creations: []ACL{rule(allow, "x", read, topic, "pay.x")}}
+		wantViolation(t, alice.Ask(3, fourth), "Team payments may have 3 ACLs")
 		bob.add(rule(allow, "ship.app", read, topic, "ship.a"))
 	})
 }

@@ -24,13 +24,15 @@ import (
 )
 
 // outsideSecret is in the records, the names and the configs outside the team. The owner never sends it.
-const outsideSecret = "zq7"
+// No random id can contain it, because base64 has no dot.
+const outsideSecret = "top.secret"
 
 var (
 	insideNames  = []string{"pay.a", "pay.b", "pay.", "dlq.pay.a", "ottla.redrive.pay.a"}
 	outsideNames = []string{
-		"ship.a", "ship.gone", "legacy", "pay", "p", "payroll", "pay_a", "*", "dlq.", "dlq.ship.a", "ottla.redrive.ship.a",
-		"__consumer_offsets", "kafka-cluster", "/teams", "", "alice", Admin, "payments", "shipping",
+		"ship.a", "ship.gone", "legacy", "pay", "p", "payroll", "pay_a", "*", "dlq.", "dlq.ship.a",
+		"ottla.redrive.ship.a", "__consumer_offsets", "kafka-cluster", "/teams", "", "alice", Admin, "payments",
+		"shipping",
 	}
 )
 
@@ -51,16 +53,20 @@ func (o *seededOwner) name() string {
 func (o *seededOwner) acl() ACL {
 	return ACL{
 		ResourceType: pick(o.r, topic, topic, group, txn, cluster, user, token), ResourceName: o.name(),
-		ResourcePatternType: pick(o.r, literal, prefixed, literal, prefixed, -1), Host: "*", PermissionType: pick(o.r, allow, allow, deny, deny, -1),
-		Principal: pick(o.r, "User:", "Group:") + pick(o.r, o.name(), "bob"), Operation: pick(o.r, all, randomOperation(o.r), -1, 99),
+		ResourcePatternType: pick(o.r, literal, prefixed, literal, prefixed, -1), Host: "*",
+		PermissionType: pick(o.r, allow, allow, deny, deny, -1),
+		Principal:      pick(o.r, "User:", "Group:") + pick(o.r, o.name(), "bob"),
+		Operation:      pick(o.r, all, randomOperation(o.r), -1, 99),
 	}
 }
 
 func (o *seededOwner) groupConfigs() *kmsg.IncrementalAlterConfigsRequest {
 	req := setConfig(kmsg.ConfigResourceTypeGroupConfig, o.name(), "share.auto.offset.reset", "earliest")
 	for name, value := range pick(o.r,
-		map[string]string{"errors.deadletterqueue.topic.name": o.name(), "errors.deadletterqueue.copy.record.enable": "true",
-			"ottla.share.ttl.enable": "true", "ottla.share.ttl.ms": "1"},
+		map[string]string{
+			"errors.deadletterqueue.topic.name": o.name(), "errors.deadletterqueue.copy.record.enable": "true",
+			"ottla.share.ttl.enable": "true", "ottla.share.ttl.ms": "1",
+		},
 		map[string]string{"ottla.push.url": "http://10.9.9.9/", "ottla.push.topic": o.name()},
 		map[string]string{"ottla.share.filter": "kind = 'a'"},
 	) {
@@ -84,13 +90,14 @@ func private(tag uint32, request any) kmsg.Request {
 func (o *seededOwner) requests() []kmsg.Request {
 	r, id := o.r, pick(o.r, o.ids...)
 	keys := &kmsg.AlterUserSCRAMCredentialsRequest{}
-	accesskey.Write(&keys.UnknownTags, pick(r, accesskey.Generate(o.name()), accesskey.Change{User: o.name(), Delete: true}))
+	accesskey.Write(&keys.UnknownTags,
+		pick(r, accesskey.Generate(o.name()), accesskey.Change{User: o.name(), Delete: true}))
 	filter := deletionOf(o.acl()).Filters[0]
 	return []kmsg.Request{
-		createTopic(o.name(), pick[int32](r, 1, 3, 50)), createTopic(o.name(), 1), deleteTopic(o.name()), growTopic(o.name(), 4),
+		createTopic(o.name(), pick[int32](r, 1, 3, 50)), createTopic(o.name(), 1), deleteTopic(o.name()),
+		growTopic(o.name(), 4),
 		produceTo(o.name(), id, nil), fetchFrom(o.name(), id), metadataOf(o.name()), &kmsg.MetadataRequest{},
-		&kmsg.DeleteRecordsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{
-			{Topic: o.name(), Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}},
+		trimTopic(o.name(), -1),
 		setConfig(kmsg.ConfigResourceTypeTopic, o.name(), "retention.ms", "1"),
 		setConfig(kmsg.ConfigResourceTypeTopic, o.name(), "errors.deadletterqueue.group.enable", "true"),
 		setConfig(kmsg.ConfigResourceTypeBroker, "", pick(r, "ottla.topic.rules", "ottla.push.allow"), "name~x"),
@@ -104,13 +111,15 @@ func (o *seededOwner) requests() []kmsg.Request {
 		&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{pick(r, filter, randomFilter(r),
 			kmsg.DeleteACLsRequestFilter{ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1})}},
 		describeAllACLs(), setPassword(o.name()), keys, &kmsg.DescribeUserSCRAMCredentialsRequest{},
-		&kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: o.name(), Mechanism: 1}}},
+		&kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{
+			{Name: o.name(), Mechanism: 1}}},
 		createToken("User:" + o.name()), &kmsg.DescribeDelegationTokenRequest{}, &kmsg.DescribeClientQuotasRequest{},
 		&kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
 			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: new(o.name())}},
 			Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1}}}}},
 		private(trash.Tag, trash.Request{Action: trash.List}),
-		private(trash.Tag, trash.Request{Action: pick(r, trash.Restore, trash.Purge), ID: id, As: o.name(), AllowWiderAccess: true}),
+		private(trash.Tag, trash.Request{
+			Action: pick(r, trash.Restore, trash.Purge), ID: id, As: o.name(), AllowWiderAccess: true}),
 		private(topicrestore.Tag, topicrestore.Request{Topic: o.name(), As: o.name(), AllowWiderAccess: true}),
 		private(protocol.MirrorCommandTag, mirror.Request{Op: mirror.Describe}),
 		private(protocol.MirrorCommandTag, mirror.Request{Op: mirror.Create, Mirror: "m"}),
@@ -118,7 +127,8 @@ func (o *seededOwner) requests() []kmsg.Request {
 		private(team.Tag, team.Request{TopicsOf: o.name()}), private(team.Tag, joining(o.name(), o.name(), "alice")),
 		private(team.Tag, team.Request{Group: &team.GroupChange{Name: o.name(), Remove: []string{"bob"}}}),
 		private(team.Tag, team.Request{Rights: topicResource(o.name())}),
-		private(team.Tag, team.Request{Team: &team.TeamChange{To: &team.Team{Name: "mine", Prefix: "more.", Owners: []string{"User:alice"}}}}),
+		private(team.Tag, team.Request{Team: &team.TeamChange{
+			To: &team.Team{Name: "mine", Prefix: "more.", Owners: []string{"User:alice"}}}}),
 	}
 }
 
@@ -130,7 +140,9 @@ func outsideState(admin *Conn, ids [][16]byte) (lines []string) {
 			lines = append(lines, name+" "+string(text))
 		}
 	}
-	configs := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}}}
+	configs := &kmsg.DescribeConfigsRequest{
+		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}},
+	}
 	for _, t := range admin.MustSucceed(12, &kmsg.MetadataRequest{}).(*kmsg.MetadataResponse).Topics {
 		add(*t.Topic, t)
 		configs.Resources = append(configs.Resources,
@@ -139,8 +151,8 @@ func outsideState(admin *Conn, ids [][16]byte) (lines []string) {
 			add(*t.Topic, admin.MustSucceed(17, fetchFrom(*t.Topic, t.TopicID)))
 		}
 	}
-	groups := admin.MustSucceed(1, &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{32}}).(*kmsg.ListConfigResourcesResponse)
-	for _, g := range groups.ConfigResources {
+	groups := admin.MustSucceed(1, &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{32}})
+	for _, g := range groups.(*kmsg.ListConfigResourcesResponse).ConfigResources {
 		configs.Resources = append(configs.Resources,
 			kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.Name})
 	}
@@ -154,16 +166,20 @@ func outsideState(admin *Conn, ids [][16]byte) (lines []string) {
 		isInside := r.ResourceType == topic || r.ResourceType == group || r.ResourceType == txn
 		add(map[bool]string{true: r.ResourceName}[isInside], r)
 	}
-	for _, u := range admin.MustSucceed(0, &kmsg.DescribeUserSCRAMCredentialsRequest{}).(*kmsg.DescribeUserSCRAMCredentialsResponse).Results {
-		add(u.User, Inspect(admin.askPrivate(standing.Tag, standing.Question{User: u.User, Mechanism: 1})).Strings) // the salt
+	users := admin.MustSucceed(0, &kmsg.DescribeUserSCRAMCredentialsRequest{})
+	for _, u := range users.(*kmsg.DescribeUserSCRAMCredentialsResponse).Results {
+		salt := admin.askPrivate(standing.Tag, standing.Question{User: u.User, Mechanism: 1})
+		add(u.User, Inspect(salt).Strings)
 	}
 	listKeys := &kmsg.DescribeUserSCRAMCredentialsRequest{}
 	accesskey.Write(&listKeys.UnknownTags, accesskey.Filter{})
-	keys, _, _ := accesskey.Read[[]accesskey.Description](&admin.MustSucceed(0, listKeys).(*kmsg.DescribeUserSCRAMCredentialsResponse).UnknownTags)
+	listed := admin.MustSucceed(0, listKeys).(*kmsg.DescribeUserSCRAMCredentialsResponse)
+	keys, _, _ := accesskey.Read[[]accesskey.Description](&listed.UnknownTags)
 	for _, k := range keys {
 		add(k.User, k)
 	}
-	for _, t := range admin.MustSucceed(3, &kmsg.DescribeDelegationTokenRequest{}).(*kmsg.DescribeDelegationTokenResponse).TokenDetails {
+	tokens := admin.MustSucceed(3, &kmsg.DescribeDelegationTokenRequest{})
+	for _, t := range tokens.(*kmsg.DescribeDelegationTokenResponse).TokenDetails {
 		if t.PrincipalName != "alice" {
 			add("token", t)
 		}
@@ -177,7 +193,8 @@ func outsideState(admin *Conn, ids [][16]byte) (lines []string) {
 		add(g.Name, g)
 	}
 	var deleted trash.Answer
-	if err := json.Unmarshal(tagged.Value(&admin.askTrash(trash.Request{Action: trash.List}).UnknownTags, trash.Tag), &deleted); err != nil {
+	inTrash := admin.askTrash(trash.Request{Action: trash.List})
+	if err := json.Unmarshal(tagged.Value(&inTrash.UnknownTags, trash.Tag), &deleted); err != nil {
 		admin.t.Fatal(err)
 	}
 	for _, e := range deleted.Topics {
@@ -193,7 +210,8 @@ func furnishOutside(admin *Conn) (ids [][16]byte) {
 		id := CreateTopic(admin, name, 1)
 		ids = append(ids, id)
 		admin.MustSucceed(13, produceBytes(name, id, 10))
-		admin.MustSucceed(1, setConfig(kmsg.ConfigResourceTypeTopic, name, "errors.deadletterqueue.group.enable", "true"))
+		admin.MustSucceed(1,
+			setConfig(kmsg.ConfigResourceTypeTopic, name, "errors.deadletterqueue.group.enable", "true"))
 		admin.MustSucceed(0, setPassword(name))
 		admin.add(rule(allow, outsideSecret, read, topic, name))
 		admin.teams(joining(name, "bob", outsideSecret))
@@ -203,8 +221,9 @@ func furnishOutside(admin *Conn) (ids [][16]byte) {
 	admin.MustSucceed(3, createToken("User:"+outsideSecret))
 	admin.Eventually(3, &kmsg.FindCoordinatorRequest{CoordinatorKey: "ship.a"}, nil)
 	for _, name := range []string{"ship.a", outsideSecret} {
-		admin.Eventually(8, &kmsg.OffsetCommitRequest{Group: name, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
-			{Topic: "ship.a", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}}, nil)
+		admin.Eventually(8, &kmsg.OffsetCommitRequest{Group: name, Generation: -1,
+			Topics: []kmsg.OffsetCommitRequestTopic{
+				{Topic: "ship.a", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}}, nil)
 	}
 	return ids
 }
