@@ -8,7 +8,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"ottla/internal/admin/accessadmin"
+	"ottla/internal/meta/team"
 	"ottla/protocol/config"
 )
 
@@ -158,5 +161,23 @@ func TestRESTTakesQuotedNumbersAndIgnoresASchemaBesideJSON(t *testing.T) {
 			a.in("json").expect("POST /topics/t", fmt.Sprintf(body, bad), restError(400, "records[0]"))
 		}
 		a.expect("GET /topics/t/records", "", valueLines("[1]"))
+	})
+}
+
+func TestRESTAnswersAWriteToAFullTeamWithStatus507(t *testing.T) {
+	withREST(t, func(a, b restClient) {
+		payments := &team.Team{Name: "payments", Prefix: "pay.", MaxBytes: 10}
+		a.check(accessadmin.ChangeTeam(a.Context(), a.client(), team.TeamChange{To: payments}))
+		a.post("pay.t", 0, "1")
+		time.Sleep(5 * time.Second)
+		metadata, err := a.admin.BrokerMetadata(a.Context())
+		a.check(err)
+		full := restError(507, "*Team payments has reached its limit of 10 bytes")
+		b.expect("POST /topics/pay.t/records", "{}{}", full)
+		b.in("json").expect("POST /topics/pay.t", `{"records":[{"value":2}]}`, full)
+		b.expect("POST /v3/clusters/"+metadata.Cluster+"/topics/pay.t/records",
+			`{"value":{"type":"JSON","data":2}}`, full)
+		b.expect("GET /topics/pay.t/records", "", valueLines(`"1"`))
+		b.post("other", 0, "1")
 	})
 }

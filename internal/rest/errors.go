@@ -42,6 +42,7 @@ const (
 	kafkaError        code = 50002
 	retriableError    code = 50003
 	unavailable       code = 503
+	teamIsFull        code = 507 // below 500, log shippers would drop their records instead of retrying
 )
 
 func (c code) status() int {

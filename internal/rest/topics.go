@@ -40,8 +40,21 @@ func (r *request) topic(name string, op protocol.Operation) (*image.Topic, error
 	return nil, errorf(topicNotFound, "Topic %.255s not found.", name)
 }
 
-// topicToWrite creates the path's topic if a Kafka producer's request would.
+// topicToWrite returns the path's topic, unless its team is at its limit of bytes.
 func (r *request) topicToWrite() (*image.Topic, error) {
+	t, err := r.findOrCreateTopic()
+	if err != nil {
+		return nil, err
+	}
+	img := r.s.cluster.Image()
+	if err := img.CheckTeamHasSpace(img.TeamOf(t)); err != nil {
+		return nil, errorf(teamIsFull, "%s", *protocol.ErrorMessage(err))
+	}
+	return t, nil
+}
+
+// findOrCreateTopic creates the path's topic if a Kafka producer's request would.
+func (r *request) findOrCreateTopic() (*image.Topic, error) {
 	name := r.PathValue("topic")
 	t, err := r.topic(name, protocol.OpWrite)
 	if err == nil || codeOf(err) != topicNotFound || !r.s.Settings().Bool("auto.create.topics.enable") {
