@@ -88,7 +88,7 @@ func (r *request) readStructuredEvents() (plainBody, error) {
 	}
 	out := plainBody{contentType: eventMediaType + "+json; charset=UTF-8"}
 	if isBatch {
-		out.values, err = r.splitBatch(text)
+		out.values, err = r.splitArray(text, "A batch of CloudEvents")
 	} else {
 		out.values = []json.RawMessage{text}
 	}
@@ -101,19 +101,6 @@ func (r *request) readStructuredEvents() (plainBody, error) {
 		out.keys = append(out.keys, attributeText(event.PartitionKey))
 	}
 	return out, err
-}
-
-func (r *request) splitBatch(text []byte) (events []json.RawMessage, _ error) {
-	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) {
-		return nil, errorf(badRequest, "A batch of CloudEvents must be a JSON array.")
-	}
-	if err := r.charge(recordBytes * countItems(text, 1)); err != nil {
-		return nil, err
-	}
-	if err := json.Unmarshal(text, &events); err != nil {
-		return nil, errorf(badRequest, "The JSON is invalid: %.200v.", err)
-	}
-	return events, nil
 }
 
 // attributeText returns a JSON attribute as binary mode spells it, so that both give one key.

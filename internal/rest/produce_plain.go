@@ -32,26 +32,27 @@ func (r *request) parameters(known ...string) (url.Values, error) {
 	return query, nil
 }
 
-// plainBody is what a request to the plain route has to store. Only CloudEvents have more than values.
+// plainBody is what a request to the plain route has to store.
 type plainBody struct {
 	values      []json.RawMessage
-	keys        [][]byte // one for each value
+	separators  [][]byte // of an array that may be signed; see separatorsOf
+	keys        [][]byte // one for each value; like the rest, only of CloudEvents
 	attributes  []batch.RecordHeader
 	contentType string
 }
 
 func producePlain(r *request) error {
-	query, queryErr := r.parameters("key", "partition", "schema", "headers")
+	query, queryErr := r.parameters("key", "partition", "schema", "headers", "form", "split")
 	partition, err := parsePartition(query.Get("partition"))
 	headers, headersErr := r.keptHeaders(query.Get("headers"))
 	if err := cmp.Or(queryErr, err, headersErr, r.mayWrite()); err != nil {
 		return err
 	}
-	body, err := r.readPlainBody(query.Has("headers"))
+	body, err := r.readPlainBody(query)
 	if err != nil {
 		return err
 	}
-	if len(body.values) == 0 { // an empty batch of CloudEvents is valid
+	if len(body.values) == 0 { // an empty array is valid
 		return r.ok(produceResponse{Offsets: []producedOffset{}})
 	}
 	if body.contentType != "" && !query.Has("schema") { // a schema changes the value's format
@@ -80,7 +81,7 @@ func producePlain(r *request) error {
 	if query.Has("key") {
 		key = []byte(query.Get("key"))
 	}
-	values, sharedBytes := body.values, headerBytes(headers)
+	values := body.values
 	records := make([]*kafka.Record, len(values))
 	for i := range values {
 		if body.keys != nil && !query.Has("key") {
@@ -90,10 +91,11 @@ func producePlain(r *request) error {
 		if err == nil && value.encoder != nil {
 			values[i], err = r.encode(value, values[i])
 		}
-		if err := cmp.Or(err, r.charge(len(key)+sharedBytes)); err != nil {
+		own := body.headersOf(i, headers)
+		if err := cmp.Or(err, r.charge(len(key)+headerBytes(own))); err != nil {
 			return inRecord(i, err)
 		}
-		records[i].Key, records[i].Value, records[i].Headers = key, values[i], headers
+		records[i].Key, records[i].Value, records[i].Headers = key, values[i], own
 	}
 	return r.produce(t, records, produceResponse{ValueSchemaID: value.schemaID()})
 }
@@ -111,13 +113,15 @@ func (r *request) checkStoredSize(values []json.RawMessage, headers []batch.Reco
 	return nil
 }
 
-// readPlainBody leaves the white space around a single JSON value if the body may be signed.
-func (r *request) readPlainBody(signed bool) (plainBody, error) {
+// readPlainBody takes a body for signed if the query keeps headers.
+func (r *request) readPlainBody(query url.Values) (plainBody, error) {
 	mediaType, isEvent := r.contentType(), r.Header.Get("Ce-Specversion") != ""
 	switch {
 	case strings.HasPrefix(mediaType, "application/vnd.kafka"), strings.HasPrefix(mediaType, "multipart/") && !isEvent:
 		return plainBody{}, errorf(wrongMediaType, "This path stores the body as it is, so it takes no %.100s. Requests "+
 			"of v2 go to %s/topics/TOPIC.", mediaType, prefix)
+	case query.Has("form"), query.Has("split"):
+		return r.readWrapped(query)
 	case strings.HasPrefix(mediaType, eventMediaType):
 		return r.readStructuredEvents()
 	case isEvent:
@@ -126,14 +130,14 @@ func (r *request) readPlainBody(signed bool) (plainBody, error) {
 		body.attributes = attributes
 		return body, err
 	}
-	values, err := r.readValues(signed)
+	values, err := r.readValues(query.Has("headers"))
 	return plainBody{values: values}, err
 }
 
 var binaryMediaType = lazy.Regexp(`^(image|audio|video)/|[/+.-](octet-stream|protobuf|avro|msgpack|cbor|binary)$`)
 
 // readValues returns the body as one value, unless it is JSON lines. Those need no media type if they are objects, and
-// no line breaks, which `curl -d @FILE` removes.
+// no line breaks, which `curl -d @FILE` removes. A single signed value keeps the white space around it.
 func (r *request) readValues(signed bool) (values []json.RawMessage, _ error) {
 	mediaType := r.contentType()
 	body, decoder, err := r.readBody(r.maxBody())

@@ -157,7 +157,7 @@ func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
 		if errors.Is(err, ErrNeedsColumns) || errors.Is(err, errUnavailable) {
 			return Row{}, err
 		}
-		return c.reject(r, err), nil
+		return c.reject(r, adviseOnWrapped(r.Value, err)), nil
 	}
 	c.fillBase(c.row, r)
 	row := Row{Values: c.row}

@@ -52,3 +52,21 @@ func FuzzFollowedJSONConverges(f *testing.F) {
 		}
 	})
 }
+
+func TestTheRejectionOfAnArrayOrAFormNamesTheOptionOfTheRESTAPI(t *testing.T) {
+	rules := Rules{Mode: config.TableSchema, WithoutID: true, FollowsJSON: true}
+	c := NewConverter(nil, "t", rules, WithRecordType(newTable(rules.Mode)))
+	for value, want := range map[string]string{
+		"[{\"a\":1}]\r\n": "split=array", "payload=%7B%7D": "form=payload", "id=1&events=%5b%5d": "form=events",
+		"a=b": "form=FIELD", "level=info msg=hi": "", "YQ==": "", "[INFO] up": "", `{"a":"b=c"`: "",
+	} {
+		row, err := c.Convert(t.Context(), &Record{Value: []byte(value)})
+		if err != nil || !row.Rejected {
+			t.Fatalf("%q is not rejected: %v", value, err)
+		}
+		reason := string(row.Values[reasonAt].Bytes)
+		if !strings.Contains(reason, want) || strings.Contains(reason, "REST") != (want != "") {
+			t.Errorf("the reason for %q is: %s", value, reason)
+		}
+	}
+}
