@@ -152,6 +152,9 @@ func (s *Shard) held(now time.Time, group string, tp protocol.TopicPartition, c 
 	if strict && (c.AtStart || s.offsets.IsOwn(group, tp, id)) {
 		return false
 	}
+	if c.IsNote() {
+		return true // without its progress, a copy would repeat records
+	}
 	start, end, known := s.topics.Bounds(tp)
 	if !known {
 		start, end, known = s.remote.bounds(tp, id)

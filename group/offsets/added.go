@@ -17,6 +17,9 @@ func (s *Store) Observe(observe func(group, topic string, c Commit)) { s.observe
 func (s *Store) LastCommits(group string, ids func(topic string) (protocol.TopicID, bool)) map[protocol.TopicID]int64 {
 	last := map[protocol.TopicID]int64{}
 	s.each(group, func(key protocol.TopicPartition, c Commit) {
+		if c.IsNote() {
+			return
+		}
 		id := s.owner(key, c)
 		if id.IsZero() {
 			id, _ = ids(key.Topic)
@@ -28,6 +31,10 @@ func (s *Store) LastCommits(group string, ids func(topic string) (protocol.Topic
 	})
 	return last
 }
+
+// IsNote reports whether a commit has metadata and no offset, as the progress of "ottla topic copy" does. It does not
+// make its group a reader of the topic.
+func (c Commit) IsNote() bool { return c.Offset == protocol.NoOffset && c.Metadata != "" }
 
 // HasOffset also counts an offset whose write is not committed yet.
 func (s *Store) HasOffset(group string, tp protocol.TopicPartition, id protocol.TopicID) bool {

@@ -26,6 +26,7 @@ func GroupLags(ctx context.Context, cl *kgo.Client, names ...string) ([]kadm.Des
 	}
 	sorted := lags.Sorted()
 	for i := range sorted {
+		dropNotes(sorted[i].Lag)
 		if l := &sorted[i]; notClassic(l.State, l.Error()) {
 			listed, err := FindGroup(ctx, cl, l.Group)
 			if l.DescribeErr = err; err == nil {
@@ -34,6 +35,20 @@ func GroupLags(ctx context.Context, cl *kgo.Client, names ...string) ([]kadm.Des
 		}
 	}
 	return sorted, nil
+}
+
+// dropNotes removes the topics that a group does not read, and in which it has only committed metadata without an
+// offset, such as the progress of a topic's copy.
+func dropNotes(lag kadm.GroupLag) {
+	maps.DeleteFunc(lag, func(_ string, partitions map[int32]kadm.GroupMemberLag) (hasNote bool) {
+		for _, p := range partitions {
+			if p.Commit.At >= 0 || p.Member != nil {
+				return false
+			}
+			hasNote = hasNote || p.Commit.Metadata != ""
+		}
+		return hasNote
+	})
 }
 
 // UnreadTimes holds the timestamp of the first record that a group has not consumed, by partition.

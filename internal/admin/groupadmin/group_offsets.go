@@ -49,6 +49,7 @@ func DescribeGroups(ctx context.Context, cl *kgo.Client, listed ...ListedGroup) 
 		if g.Error() == nil {
 			g.FetchErr = err
 			g.setLag(commits[i], shares[i], starts, ends)
+			dropNotes(g.Lag)
 		}
 	}
 	return groups
