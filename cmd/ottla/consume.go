@@ -18,19 +18,18 @@ import (
 
 // consumeFlags is what to read and how to print it.
 type consumeFlags struct {
-	to         connection
-	offset     string
-	partitions []int32
-	count      int64
-	exitAtEnd  bool
-	group      string
-	share      bool
-	ack        string
-	isolation  string
-	keys       bool
-	progress   bool
-	out        output
-	decoding   decoding
+	to connection
+	recordRange
+	count     int64
+	exitAtEnd bool
+	group     string
+	share     bool
+	ack       string
+	isolation string
+	keys      bool
+	progress  bool
+	out       output
+	decoding  decoding
 
 	exec        string
 	concurrency int
@@ -115,11 +114,7 @@ key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
 		},
 	}
 	f.to.flag(c)
-	c.Flags().StringVarP(&f.offset, "offset", "s", "start",
-		"`POSITION` to start at: start, end, an offset, -N (the last N offsets of each partition) or @TIME, which is "+
-			phrase.TimeForms)
-	c.Flags().Int32SliceVarP(&f.partitions, "partition", "p", nil, "consume only these `PARTITIONS` (default: all)")
-	c.Flags().Lookup("partition").DefValue = "" // or the help shows "(default [])"
+	f.recordRange.flag(c, "consume")
 	c.Flags().Int64VarP(&f.count, "count", "c", 0, "exit after this many records; 0 means no limit")
 	c.Flags().BoolVarP(&f.exitAtEnd, "exit-at-end", "e", false,
 		"exit at the end offsets that the partitions had when the command started")
@@ -290,16 +285,33 @@ func (f *consumeFlags) dropErased(ctx context.Context, topic string, spans map[i
 	return len(spans) == 0
 }
 
-// spans resolves --offset and --partition to where each partition starts and where it ends now.
 func (f *consumeFlags) spans(ctx context.Context, cl *kgo.Client, topic string) (map[int32]*span, error) {
-	if err := admin.CheckNotRestoring(ctx, cl, topic); err != nil {
-		return nil, err
-	}
-	adm := kadm.NewClient(cl)
-	resolved, err := admin.Position{Text: f.offset, Name: "--offset"}.Resolve(ctx, adm, topic, f.partitions)
+	resolved, err := f.resolve(ctx, cl, topic)
 	spans := map[int32]*span{}
 	for p, s := range resolved {
 		spans[p] = &span{s.Next, s.End}
 	}
 	return spans, err
+}
+
+// recordRange is the flags --offset and --partition.
+type recordRange struct {
+	offset     string
+	partitions []int32
+}
+
+func (f *recordRange) flag(c *cobra.Command, verb string) {
+	c.Flags().StringVarP(&f.offset, "offset", "s", "start",
+		"`POSITION` to start at: start, end, an offset, -N (the last N offsets of each partition) or @TIME, which is "+
+			phrase.TimeForms)
+	c.Flags().Int32SliceVarP(&f.partitions, "partition", "p", nil, verb+" only these `PARTITIONS` (default: all)")
+	c.Flags().Lookup("partition").DefValue = "" // or the help shows "(default [])"
+}
+
+// resolve returns where each partition starts and where it ends now.
+func (f *recordRange) resolve(ctx context.Context, cl *kgo.Client, topic string) (map[int32]admin.Span, error) {
+	if err := admin.CheckNotRestoring(ctx, cl, topic); err != nil {
+		return nil, err
+	}
+	return admin.Position{Text: f.offset, Name: "--offset"}.Resolve(ctx, kadm.NewClient(cl), topic, f.partitions)
 }

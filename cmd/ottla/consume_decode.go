@@ -39,12 +39,16 @@ type decoding struct {
 }
 
 func (d *decoding) flag(c *cobra.Command) {
-	d.command = c
-	d.registry.flag(c.Flags())
+	d.filterFlag(c, "print")
 	c.Flags().BoolVar(&d.decode, "decode", false, "print the keys and values that have a schema as JSON")
 	c.Flags().BoolVar(&d.types, "record-type", false, "with --decode, begin each line with the value's type and a tab")
+}
+
+func (d *decoding) filterFlag(c *cobra.Command, verb string) {
+	d.command = c
+	d.registry.flag(c.Flags())
 	c.Flags().StringVar(&d.filter, "filter", "",
-		"print only the records that match `CONDITION`, such as \"value.status = 'refunded'\"")
+		verb+" only the records that match `CONDITION`, such as \"value.status = 'refunded'\"")
 }
 
 // startDecoding checks the flags and connects to the registry. The caller calls finish after the last record.
@@ -58,8 +62,8 @@ func (f *consumeFlags) startDecoding(c *cobra.Command) (finish func(), err error
 			"--filter cannot be used with --share, because the jobs that it hides would be used "+
 				`up; search without --share, or give the queue a filter with "ottla queue create --filter"`)
 	case d.filter != "":
-		if d.query, err = search.Parse(d.filter); err != nil {
-			return nil, usageErrorf(c, "invalid --filter: %v", err)
+		if err := d.parseFilter(time.Now()); err != nil {
+			return nil, err
 		}
 		if f.group != "" {
 			warnf(c, "group %s also commits the records that --filter leaves out", cell(f.group))
@@ -69,7 +73,20 @@ func (f *consumeFlags) startDecoding(c *cobra.Command) (finish func(), err error
 	case !d.decode:
 		return func() {}, nil
 	}
-	registry, done, err := d.registry.connect(c.Context(), &f.to)
+	return d.connect(&f.to)
+}
+
+// parseFilter reads --filter, whose ages count from now.
+func (d *decoding) parseFilter(now time.Time) (err error) {
+	if d.query, err = search.ParseAt(d.filter, now); err != nil {
+		return usageErrorf(d.command, "invalid --filter: %v", err)
+	}
+	return nil
+}
+
+func (d *decoding) connect(cluster *connection) (finish func(), _ error) {
+	c := d.command
+	registry, done, err := d.registry.connect(c.Context(), cluster)
 	if err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ type commandWatchKey struct{}
 // readingCommands are the names of the commands that change nothing, or that report the outcome of
 // their changes themselves. After an outage, every other command says what became of its change.
 var readingCommands = []string{"list", "describe", "explain", "get", "consume", "produce",
-	"check", "status", "flush", "verify", "export"}
+	"check", "status", "flush", "verify", "export", "copy"}
 
 // coordinatedCommands are the names of the commands whose subcommands wait for coordinators.
 var coordinatedCommands = []string{"group", "queue", "txn"}

@@ -208,6 +208,7 @@ var outageCommands = map[string][2]string{
 	"table retry":          {"orders", "writes to no table"},
 	"table drop":           {"orders --yes", "cannot drop table orders"},
 	"topic accept-loss":    {"orders", "no partition"},
+	"topic copy":           {"orders new", `cannot list the offsets of topic orders: node \d .* does not answer`},
 	"topic create":         {"new", notDone},
 	"topic delete":         {"orders", notDone},
 	"topic describe":       {"orders", `orders .* 0 +1\n(?s:.*)incomplete`},
@@ -283,7 +284,7 @@ func (l *lostQuorum) page(t *testing.T, route string) (text, markup string) {
 	}
 	form := "confirmed=1&confirmation=" + confirmation + "&name=new&value=60000&total=9&count=1&retry=1" +
 		"&offsets=" + url.QueryEscape("orders 0 1") + "&share.record.lock.duration.ms=20000&entity=user&user=a" +
-		"&offset=0&letter=0.0.0&level=FULL&schema=%22int%22" +
+		"&offset=0&target=new&letter=0.0.0&level=FULL&schema=%22int%22" +
 		"&producer_byte_rate=5&principal=a&permission=allow&operation=read&type=topic"
 	ctx, cancel := context.WithTimeout(t.Context(), outagePatience)
 	defer cancel()

@@ -27,6 +27,7 @@ func newTopic() *cobra.Command {
 		Use:   "topic",
 		Short: "Create, list, describe, alter, trim, delete and restore topics",
 	}
+	c.AddCommand(newTopicCopy(&to))
 	to.flag(c)
 	c.AddCommand(newTopicCreate(&to), newTopicList(&to), newTopicDescribe(&to), newTopicAlter(&to), newTopicDelete(&to))
 	c.AddCommand(newTopicTrim(&to), newTopicAcceptLoss(&to), newTopicRestore(&to))

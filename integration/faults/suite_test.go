@@ -36,7 +36,8 @@ func catalogue() []fault {
 		folderCases(), stepCases(), quorumCases(), sessionCases(), memberCases(), replicaCases(), directoryCases(),
 		leaderCases(), linkCases(), moveCases(), lossCases(), starvedCases(), damageCases(), startCases(),
 		groupCases(), shareCases(), transactionCases(), plantedCases(), proofCases(), readyCases(), hostCases(),
-		directCases(), burstCases(), cloudCases(), readerCases(), memoryLimitCases(), sickCases(), busyCases())
+		directCases(), burstCases(), cloudCases(), readerCases(), memoryLimitCases(), sickCases(), busyCases(),
+		topicCopyCases())
 }
 
 // TestFaults runs the cases that CASE names, without it all but those that have to be named, RUNS times each and for as long as FOR says where repeating makes sense.

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -47,20 +48,46 @@ func (f Fetched) WalkOutcomes(
 	if len(f.Batches) == 0 && f.First {
 		return to, nil
 	}
-	aborted, work := slices.Clone(f.Aborted), 0
-	for rest := f.Batches; len(rest) >= batch.HeaderSize && from < to && work < MaxInflatedBytes; {
-		var h batch.Header
+	if from >= to {
+		return from, nil
+	}
+	work := 0
+	err := f.EachBatch(func(h *batch.Header, b []byte, outcome Outcome) (bool, error) {
+		next, stopped := int64(h.NextOffset()), false
+		if !h.Attributes.Control() && (withAborted || (outcome != Aborted && outcome != Redriven)) {
+			err := batch.Visit(b, MaxInflatedBytes, func(r *batch.Record) bool {
+				work += batch.HeaderSize + len(r.Key) + len(r.Value)
+				if offset := int64(r.Offset); offset >= from && offset < to && !visit(r, outcome) {
+					next, stopped = offset+1, true
+				}
+				return !stopped
+			})
+			if err != nil {
+				return false, fmt.Errorf("the batch at offsets %d to %d cannot be read: %w",
+					h.BaseOffset, h.LastOffset(), err)
+			}
+		}
+		from = max(from, min(next, to))
+		return !stopped && from < to && work < MaxInflatedBytes, nil
+	})
+	return from, err
+}
+
+// EachBatch visits the whole batches, including markers, until visit returns false or an error. It checks their
+// checksums first.
+func (f Fetched) EachBatch(visit func(h *batch.Header, b []byte, outcome Outcome) (more bool, _ error)) error {
+	aborted := slices.Clone(f.Aborted)
+	var h batch.Header
+	for rest := f.Batches; len(rest) >= batch.HeaderSize; rest = rest[h.Size():] {
 		if err := batch.ParseHeader(rest, &h); err != nil {
-			return from, fmt.Errorf("the batch at offset %d is invalid: %w", from, err)
+			return fmt.Errorf("the batch at offset %d is invalid: %w", int64(binary.BigEndian.Uint64(rest)), err)
 		}
 		if h.Size() > len(rest) {
 			break
 		}
 		if !batch.CheckCRC(rest) {
-			return from, fmt.Errorf("the batch at offset %d is corrupt: its checksum does not match", h.BaseOffset)
+			return fmt.Errorf("the batch at offset %d is corrupt: its checksum does not match", h.BaseOffset)
 		}
-		next := int64(h.NextOffset())
-		stopped := false
 		ofThisBatch := func(t kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
 			return t.ProducerID == int64(h.ProducerID) && t.FirstOffset <= int64(h.LastOffset())
 		}
@@ -74,22 +101,10 @@ func (f Fetched) WalkOutcomes(
 		}
 		if h.Attributes.Control() {
 			aborted = slices.DeleteFunc(aborted, ofThisBatch)
-		} else if withAborted || (outcome != Aborted && outcome != Redriven) {
-			err := batch.Visit(rest, MaxInflatedBytes, func(r *batch.Record) bool {
-				work += batch.HeaderSize + len(r.Key) + len(r.Value)
-				if offset := int64(r.Offset); offset >= from && offset < to && !visit(r, outcome) {
-					next, stopped = offset+1, true
-				}
-				return !stopped
-			})
-			if err != nil {
-				return from, fmt.Errorf("the batch at offsets %d to %d cannot be read: %w",
-					h.BaseOffset, h.LastOffset(), err)
-			}
 		}
-		if from, rest = max(from, min(next, to)), rest[h.Size():]; stopped {
-			break
+		if more, err := visit(&h, rest[:h.Size()], outcome); !more || err != nil {
+			return err
 		}
 	}
-	return from, nil
+	return nil
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // orderOf is a filter.Field's OrderOf.
-func orderOf(literal string) filter.Order {
+func (q *Query) orderOf(literal string) filter.Order {
 	if isUUID(literal) {
 		return orderBy(strings.ToLower(literal), strings.Compare, func(text string) (string, bool) {
 			return strings.ToLower(text), isUUID(text)
@@ -30,7 +30,7 @@ func orderOf(literal string) filter.Order {
 	if instant, ok := calendarTime(literal); ok {
 		return orderBy(instant, time.Time.Compare, anyTime)
 	}
-	instant, err := phrase.ParseTimeInUTC(literal, time.Now())
+	instant, err := phrase.ParseTimeInUTC(literal, q.now)
 	if _, numberErr := strconv.ParseFloat(literal, 64); err != nil || numberErr == nil {
 		return nil
 	}

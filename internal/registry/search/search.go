@@ -30,14 +30,18 @@ import (
 type Query struct {
 	filter *filter.Filter
 	fields []field // by the filter's slots
+	now    time.Time
 }
 
 // field is a name, split at its first dot.
 type field struct{ part, path string }
 
 // Parse compiles a search. Its error is a *filter.Error.
-func Parse(source string) (*Query, error) {
-	q := &Query{}
+func Parse(source string) (*Query, error) { return ParseAt(source, time.Now()) }
+
+// ParseAt is Parse with the time from which an age such as '1h ago' counts.
+func ParseAt(source string, now time.Time) (*Query, error) {
+	q := &Query{now: now}
 	var err error
 	if q.filter, err = filter.ParseFields(source, q.declare); err != nil {
 		return nil, err
@@ -52,7 +56,7 @@ func (q *Query) declare(name string) (filter.Field, error) {
 	case name == "partition", name == "offset":
 		return filter.Field{Number: parseInteger}, nil
 	case name == "timestamp":
-		return filter.Field{Number: parseTime, ConvertsNumbers: true}, nil
+		return filter.Field{Number: q.parseTime, ConvertsNumbers: true}, nil
 	case part == "headers" && path != "":
 	case part != "key" && part != "value":
 		return filter.Field{}, fmt.Errorf("a record has no %q; use value, value.FIELD, key, key.FIELD, "+
@@ -62,7 +66,7 @@ func (q *Query) declare(name string) (filter.Field, error) {
 	case strings.Count(name, ".") > schema.MaxDepth:
 		return filter.Field{}, fmt.Errorf("the field is nested more than %d levels deep", schema.MaxDepth)
 	}
-	return filter.Field{OrderOf: orderOf}, nil
+	return filter.Field{OrderOf: q.orderOf}, nil
 }
 
 func parseInteger(text string) (int64, error) {
@@ -74,8 +78,8 @@ func parseInteger(text string) (int64, error) {
 }
 
 // parseTime returns Unix milliseconds. A time without a zone is in UTC.
-func parseTime(text string) (int64, error) {
-	t, err := phrase.ParseTimeInUTC(text, time.Now())
+func (q *Query) parseTime(text string) (int64, error) {
+	t, err := phrase.ParseTimeInUTC(text, q.now)
 	if err != nil {
 		return 0, fmt.Errorf("invalid timestamp %q: %w", text, err)
 	}
