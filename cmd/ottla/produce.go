@@ -36,6 +36,8 @@ type produceFlags struct {
 	progress     bool
 	raw          bool
 	tombstone    bool
+	format       string // of the input
+	keepsPlace   bool   // a line of JSON chooses its partition
 	schedule     scheduleFlags
 	schemas      encodeFlags
 }
@@ -58,15 +60,22 @@ UTF-32 text with a byte order mark is converted to UTF-8; --raw turns this off. 
 a failure, the command prints how many records were acknowledged and how many were not.
 
 With --schema, each value is a JSON document, which is encoded with a schema from the registry.
-Blank lines are skipped, and the command stops at the first line that does not fit the schema.`,
+Blank lines are skipped, and the command stops at the first line that does not fit the schema.
+
+With --input json, each line is a record as "ottla consume --output json" writes it. The record
+keeps its key, value, headers, timestamp and, unless --partition is given, its partition.`,
 		Example: `  seq 1000 | ottla produce numbers
   echo alice:42 | ottla produce scores --key-separator : --header source=shell
   ottla produce events --file events.jsonl --compression zstd
   ottla produce orders --file orders.jsonl --schema orders-value
+  ottla consume orders --exit-at-end --output json | ottla produce replay --input json
   echo reminder | ottla produce mail --delay 10m --ttl 1h --priority 9`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: f.to.completeTopics,
 		RunE: func(c *cobra.Command, args []string) error {
+			if err := f.checkFormat(c); err != nil {
+				return err
+			}
 			if err := f.applySchedule(c, args[0]); err != nil {
 				return err
 			}
@@ -86,6 +95,8 @@ Blank lines are skipped, and the command stops at the first line that does not f
 	f.schedule.flag(c)
 	f.schemas.flag(c)
 	c.Flags().StringVarP(&f.file, "file", "f", "-", "`FILE` to read; - is standard input")
+	c.Flags().StringVar(&f.format, "input", "lines",
+		"input `FORMAT`: lines, or json for what \"ottla consume --output json\" writes")
 	c.Flags().StringVarP(&f.keySeparator, "key-separator", "K", "",
 		"split each line into key and value at the first `SEPARATOR`, which may have the escapes "+
 			`\t, \r, \0, \xHH and \\`)
@@ -180,6 +191,12 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 		p.asTyped = []byte(f.keySeparator)
 	}
 	p.input = newLineReader(in, int(f.maxBytes), f.raw)
+	if f.readsJSON() {
+		p.input.growth = jsonGrowth
+	}
+	if f.keepsPlace {
+		opts = append(opts, kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(p.partitionerOfJSON)))
+	}
 
 	err = p.send(stopping, opts)
 	p.warnOfInput()
@@ -213,9 +230,10 @@ type production struct {
 	blank         int64  // lines that --schema has skipped
 	warnf         func(format string, args ...any)
 	input         *lineReader
-	fromFile      bool      // the input is a regular file
-	meter         *progress // counts the acknowledged records
-	handed        int64     // records given to the client
+	fromFile      bool         // the input is a regular file
+	meter         *progress    // counts the acknowledged records
+	handed        int64        // records given to the client
+	partitions    atomic.Int32 // of the topic, with keepsPlace and once it is known
 	stop          context.CancelFunc
 	failure       atomic.Pointer[error] // of the first record that failed
 }
@@ -256,7 +274,12 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 			p.blank++
 			continue
 		}
-		r := p.record(line)
+		var r *kgo.Record
+		if !p.readsJSON() {
+			r = p.record(line)
+		} else if r, readErr = p.recordOfJSON(line); readErr != nil {
+			break
+		}
 		if p.tombstone && len(r.Value) == 0 {
 			r.Value = nil
 		}
@@ -264,8 +287,10 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 			break
 		}
 		p.handed++
-		size := int64(len(line))
-		cl.Produce(context.Background(), r, func(_ *kgo.Record, err error) { answered(size, err) })
+		size, number, partition := int64(len(line)), p.input.lines, r.Partition
+		cl.Produce(context.Background(), r, func(_ *kgo.Record, err error) {
+			answered(size, cmp.Or(p.checkPartition(partition, number), err))
+		})
 	}
 	if errors.Is(readErr, io.EOF) || errors.Is(readErr, context.Canceled) {
 		readErr = nil

@@ -16,9 +16,10 @@ const inputBuffer = 64 << 10
 
 // lineReader splits the input of produce into lines, and counts them.
 type lineReader struct {
-	r     *bufio.Reader
-	limit int  // bytes of a line, without its end
-	raw   bool // change no byte: keep a byte order mark and carriage returns
+	r      *bufio.Reader
+	limit  int  // bytes of a line, without its end
+	growth int  // a line may be this many times the limit, because its record is smaller
+	raw    bool // change no byte: keep a byte order mark and carriage returns
 
 	lines    int64 // lines read so far, including one that is too long
 	overlong bool  // the position is inside a line that is too long
@@ -29,7 +30,7 @@ func newLineReader(in io.Reader, limit int, raw bool) *lineReader {
 	if !raw {
 		in = charset.NewReader(bufio.NewReaderSize(in, inputBuffer))
 	}
-	return &lineReader{r: bufio.NewReaderSize(in, inputBuffer), limit: limit, raw: raw}
+	return &lineReader{r: bufio.NewReaderSize(in, inputBuffer), limit: limit, growth: 1, raw: raw}
 }
 
 // readSlice returns the text up to and including the next line feed; see bufio.Reader.ReadSlice.
@@ -64,7 +65,7 @@ func (l *lineReader) next() ([]byte, error) {
 		if !l.raw {
 			text = bytes.TrimSuffix(text, []byte("\r"))
 		}
-		if len(text) > l.limit {
+		if len(text) > l.limit*l.growth {
 			l.lines++
 			l.overlong = more
 			return nil, fmt.Errorf("line %d is longer than --max-bytes %d; raise it, and if necessary "+

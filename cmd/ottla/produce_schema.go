@@ -76,7 +76,8 @@ func (s *schemaChoice) load(ctx context.Context, registry client.Client) (err er
 
 // skips reports whether a line is a blank one between JSON documents, and not a tombstone for --key.
 func (f *produceFlags) skips(line []byte) bool {
-	return f.schemas.value.encoder != nil && len(bytes.TrimSpace(line)) == 0 && (!f.tombstone || f.key == "")
+	hasDocuments := f.schemas.value.encoder != nil || f.readsJSON()
+	return hasDocuments && len(bytes.TrimSpace(line)) == 0 && (!f.tombstone || f.key == "")
 }
 
 // encode replaces the JSON in the record of a line.
