@@ -81,6 +81,9 @@ func topicForms(b repeater) {
 	b.open("/console/topic/produce", "name", "once")
 	b.fill("value", "one")
 	b.pressTwice("Produce", "at offset 0")
+	b.open("/console/topic/records/copy", "name", "once")
+	b.fill("target", "once-copied")
+	b.pressTwice("Copy records", "Copy records") // it may still run
 	b.open("/console/topic", "name", "once")
 	b.await("Records 1")
 	b.fill("total", "2")

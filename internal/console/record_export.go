@@ -20,6 +20,9 @@ const (
 	heldExportBytes = 1 << 20
 )
 
+var errManyExports = newProblem(http.StatusTooManyRequests, errBusy.Title,
+	fmt.Sprintf("This node is already busy with %d downloads or copies.", maxExports), errBusy.Hint)
+
 // exportRecords sends all records that the parameters of browseRecords select, in the format jsonl or csv.
 func exportRecords(r *request) error {
 	extension := cmp.Or(r.arg("format"), "jsonl")
@@ -34,8 +37,7 @@ func exportRecords(r *request) error {
 	case r.console.exports <- struct{}{}:
 		defer func() { <-r.console.exports }()
 	default:
-		return newProblem(http.StatusTooManyRequests, errBusy.Title,
-			fmt.Sprintf("This node is already sending %d downloads.", maxExports), errBusy.Hint)
+		return errManyExports
 	}
 	t, err := r.readLinkedTopic()
 	if err != nil {

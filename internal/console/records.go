@@ -41,6 +41,7 @@ type recordList struct {
 	Columns  []string // the chosen fields
 	Offered  []string // other fields that the records have
 	Download string   // the URL of the whole result, without its format
+	Copy     string   // the URL of the form that copies the whole result
 }
 
 // browseRecords reads the parameters partition, from (newest, oldest, offset, time, live), offset,
@@ -52,6 +53,7 @@ func browseRecords(r *request, t *topicLayout) error {
 	list.TopicID = t.identity()
 	list.Columns, _ = r.chosenColumns() // planScan reports the error
 	list.Download = withQuery(recordsPath+"/download", r.http.URL.Query(), []any{"cursor", "", "topic-id", list.TopicID})
+	list.Copy = withQuery(copyPath, r.http.URL.Query(), []any{"cursor", "", "topic-id", list.TopicID})
 	if err := r.fillRecordList(list); err != nil {
 		r.problem = r.problemOf(err) // shown above the form, in which the person can correct it
 	}
@@ -218,19 +220,14 @@ func (r *request) planScan(t *topicLayout, isolation int8) (*recordScan, error) 
 		return nil, badInput("Choose a partition: the console reads at most %s at once.",
 			plural(maxScanPartitions, "partition"))
 	}
-	from := r.arg("from")
-	if from == "" && r.arg("offset") != "" {
-		from = "offset"
-	} else if from == "" && r.arg("time") != "" {
-		from = "time"
-	}
+	from := r.scanStart()
 	s := &recordScan{
 		backward: from == "" || from == "newest" || from == "live",
 		aborted:  isolation == readUncommitted,
 		decoder:  r.newRecordDecoder(),
 	}
 	columns, columnsErr := r.chosenColumns()
-	if err := cmp.Or(s.filter.parse(r, from), columnsErr); err != nil {
+	if err := cmp.Or(s.filter.parse(r.arg, from, time.Now()), columnsErr); err != nil {
 		return nil, err
 	}
 	s.columns.chosen = columns
@@ -252,6 +249,17 @@ func (r *request) planScan(t *topicLayout, isolation int8) (*recordScan, error) 
 		}
 	}
 	return s, err
+}
+
+// scanStart returns the parameter from, or what the other parameters imply for it.
+func (r *request) scanStart() string {
+	from := r.arg("from")
+	if from == "" && r.arg("offset") != "" {
+		return "offset"
+	} else if from == "" && r.arg("time") != "" {
+		return "time"
+	}
+	return from
 }
 
 // startPositions returns where the scan begins in each partition that it has yet to read.
@@ -296,8 +304,10 @@ func (r *request) positionsAtTime(partitions []*partitionLayout, at time.Time, i
 }
 
 // parseTime reads a field whose label says that it is in UTC.
-func parseTime(text string) (time.Time, error) {
-	t, err := phrase.ParseTimeInUTC(text, time.Now())
+func parseTime(text string) (time.Time, error) { return parseTimeAt(text, time.Now()) }
+
+func parseTimeAt(text string, now time.Time) (time.Time, error) {
+	t, err := phrase.ParseTimeInUTC(text, now)
 	if err != nil {
 		return t, badInput("Invalid time %.50q: %v.", text, err)
 	}

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"ottla/internal/admin"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
@@ -22,12 +24,15 @@ const (
 var errManyUnknownIDs = errors.New("too many of these records name unknown schemas; choose a format for them")
 
 // registry returns a client of the schema registry that has the user's permissions.
-func (r *request) registry() client.Client {
+func (r *request) registry() client.Client { return r.registryOver(r.client) }
+
+// registryOver is registry for another client of the same user, such as a job's.
+func (r *request) registryOver(cl *kgo.Client) client.Client {
 	if r.console.Registry == nil {
-		return client.OverKafka(r.client)
+		return client.OverKafka(cl)
 	}
 	return (&externalRegistry{
-		shared: r.console.Registry, permissions: &permissions{cluster: r.client},
+		shared: r.console.Registry, permissions: &permissions{cluster: cl},
 		logger: r.console.Logger.With("principal", r.caller.Principal.String()),
 	}).send
 }

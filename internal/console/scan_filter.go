@@ -23,26 +23,26 @@ type recordFilter struct {
 	undecoded atomic.Pointer[string] // the reason, for the first record that may match but did not decode
 }
 
-// parse reads the parameters q, in, where and until, and time if the scan starts from one.
-func (f *recordFilter) parse(r *request, from string) (err error) {
-	f.text, f.in = search.NewText(r.arg("q")), r.arg("in")
+// parse reads the parameters q, in, where and until, and time if the scan starts from one. Ages count from now.
+func (f *recordFilter) parse(arg func(string) string, from string, now time.Time) (err error) {
+	f.text, f.in = search.NewText(arg("q")), arg("in")
 	if from == "time" {
-		if f.since, err = parseTime(r.arg("time")); err != nil {
+		if f.since, err = parseTimeAt(arg("time"), now); err != nil {
 			return err
 		}
 	}
-	if strings.TrimSpace(r.arg("until")) != "" {
-		if f.until, err = parseTime(r.arg("until")); err != nil {
+	if strings.TrimSpace(arg("until")) != "" {
+		if f.until, err = parseTimeAt(arg("until"), now); err != nil {
 			return err
 		}
 		if f.until.Before(f.since) {
 			return badInput("The end time, %s, is before the start, %s.", formatTime(f.until), formatTime(f.since))
 		}
 	}
-	if strings.TrimSpace(r.arg("where")) == "" {
+	if strings.TrimSpace(arg("where")) == "" {
 		return nil
 	}
-	if f.where, err = search.Parse(r.arg("where")); err != nil {
+	if f.where, err = search.ParseAt(arg("where"), now); err != nil {
 		return badInput("The condition has a mistake %v.", err)
 	}
 	return nil

@@ -36,6 +36,8 @@ func topicRoutes() []route {
 		post(topicPath+"/config", withTopic(changeTopicConfig), withTopic(showTopicConfig)),
 		get(recordsPath, withTopic(browseRecords)),
 		download(recordsPath+"/download", exportRecords),
+		get(copyPath, showCopy),
+		post(copyPath, copyRecords, showCopy),
 		get(topicPath+"/record", showRecord),
 		get(topicPath+"/record/download", downloadRecord),
 		get(topicPath+"/produce", withTopic(showProduce)),
