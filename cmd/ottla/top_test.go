@@ -28,6 +28,10 @@ func TestTopNamesUsersAndFollowsTheACLs(t *testing.T) {
 	b.admin("produce salaries")
 	b.fails("rejected the credentials", b.as("alice", "wrong", "topic list")...)
 	b.fails("no ACL allows you that on the cluster", b.as("alice", password, "top")...)
+	b.must(b.as("alice", password, "top --by key --topic orders")...)
+	b.admin("acl allow alice describe topic/secrets")
+	b.admin("produce secrets")
+	b.fails("cannot read topic secrets", b.as("alice", password, "top --by key --topic secrets")...)
 	b.admin("acl allow alice describe cluster")
 
 	for _, flags := range []string{"", "--by topic", "--by address", "--output json"} {
@@ -51,6 +55,31 @@ func TestTopNamesUsersAndFollowsTheACLs(t *testing.T) {
 	if orders.Rates[measures.UsedRecordsOut] == 0 || orders.Size == nil || *orders.Size == 0 {
 		t.Errorf("orders %+v", orders)
 	}
+}
+
+func TestTopShowsEveryKindOfKeySafely(t *testing.T) {
+	b := startBroker(t)
+	b.says(t, "", "topic create t -p 2")
+	b.says(t, "", "top --by key --topic t", "Sampled 0 of about 0 committed records")
+	b.says(t, `"string"`, "schema register name -")
+	b.says(t, `"ann"|v`, "produce t -p 0 -K | --key-schema name")
+	long := strings.Repeat("k", 1000)
+	for _, key := range []string{"", "(null)", "\x1b[2J", "\xff\x01", "\x00\x00\x00\x00\x09x", long + "1", long + "2"} {
+		b.produceRecord(t, &kgo.Record{Topic: "t", Key: append([]byte{}, key...)})
+	}
+	b.writeTransactions(t, "t") // without keys
+	out := b.says(t, "", "top --by key --topic t", "Sampled 9 of about 9 committed records in the topic",
+		`(decoded) "ann" 0 1 11 %`, "(empty)", `(text) "(null)"`, `"\x1b[2J"`, "(hex) ff01", "(hex) 000000000978",
+		"Open transactions hide")
+	if strings.Count(out, "k… (1001 bytes)") != 2 || !strings.Contains(out, "\n(null) ") {
+		t.Errorf("the long keys or the null key are wrong:\n%s", out)
+	}
+	b.says(t, "", "top --by key --topic t -o json",
+		`"key": null`, `"base64": "/wE="`, `"decoded_key": "ann"`, `"key_bytes": 1001`, `"sampled_records": 9`)
+	b.refuses(t, "top --by key", "needs --topic")
+	b.refuses(t, "top --topic t", "needs --by partition or --by key")
+	b.refuses(t, "top --by key --topic none", "does not exist")
+	b.refuses(t, "top --by partition --topic none", "does not exist")
 }
 
 func TestTheLiveTableFitsTheScreen(t *testing.T) {

@@ -22,16 +22,16 @@ var ClientColumns = []Column{
 	{Title: "Client id", Text: func(r *Row) string { return oneOrCount(r.ClientIDs, "ids") }},
 	{Title: "User", Text: func(r *Row) string { return oneOrCount(r.Users, "users") }},
 	{Title: "Address", Text: func(r *Row) string { return oneOrCount(r.Addresses, "addresses") }},
-	rate("In/s", formatBytes, report.UsedBytesIn),
-	rate("Out/s", formatBytes, report.UsedBytesOut),
-	rate("Records/s", formatRate, report.UsedRecordsIn, report.UsedRecordsOut),
-	rate("Requests/s", formatRate, report.UsedRequests),
-	optional(rate("Errors/s", formatRate, report.UsedErrors)),
-	optional(rate("Refused/s", formatRate, report.UsedRefusals)),
-	optional(rate("Throttled ms/s", formatRate, report.UsedThrottleMs)),
+	rate("In/s", FormatBytes, report.UsedBytesIn),
+	rate("Out/s", FormatBytes, report.UsedBytesOut),
+	rate("Records/s", FormatRate, report.UsedRecordsIn, report.UsedRecordsOut),
+	rate("Requests/s", FormatRate, report.UsedRequests),
+	optional(rate("Errors/s", FormatRate, report.UsedErrors)),
+	optional(rate("Refused/s", FormatRate, report.UsedRefusals)),
+	optional(rate("Throttled ms/s", FormatRate, report.UsedThrottleMs)),
 	number("Open", func(n float64) string { return fmt.Sprint(int(n)) }, func(r *Row) float64 { return float64(r.Open) }),
-	optional(rate("Connects/s", formatRate, report.UsedConnections)),
-	optional(rate("Producer ids/s", formatRate, report.UsedProducerIDs)),
+	optional(rate("Connects/s", FormatRate, report.UsedConnections)),
+	optional(rate("Producer ids/s", FormatRate, report.UsedProducerIDs)),
 	{Title: "Mainly", Text: (*Row).Activity},
 	{Title: "Software", Text: func(r *Row) string { return r.Software }},
 }
@@ -39,15 +39,15 @@ var ClientColumns = []Column{
 // TopicColumns are the columns for the rows of Usage.Topics.
 var TopicColumns = []Column{
 	{Title: "Topic", Text: func(r *Row) string { return r.Topic }},
-	rate("In/s", formatBytes, report.UsedBytesIn),
-	rate("Out/s", formatBytes, report.UsedBytesOut),
-	rate("Records in/s", formatRate, report.UsedRecordsIn),
-	rate("Records out/s", formatRate, report.UsedRecordsOut),
-	rate("Requests/s", formatRate, report.UsedRequests),
-	optional(rate("Errors/s", formatRate, report.UsedErrors)),
-	optional(rate("Producer ids/s", formatRate, report.UsedProducerIDs)),
-	ifSized(number("Size", formatBytes, func(r *Row) float64 { return float64(r.size()) })),
-	ifSized(number("Growth/h", formatBytes, func(r *Row) float64 {
+	rate("In/s", FormatBytes, report.UsedBytesIn),
+	rate("Out/s", FormatBytes, report.UsedBytesOut),
+	rate("Records in/s", FormatRate, report.UsedRecordsIn),
+	rate("Records out/s", FormatRate, report.UsedRecordsOut),
+	rate("Requests/s", FormatRate, report.UsedRequests),
+	optional(rate("Errors/s", FormatRate, report.UsedErrors)),
+	optional(rate("Producer ids/s", FormatRate, report.UsedProducerIDs)),
+	ifSized(number("Size", FormatBytes, func(r *Row) float64 { return float64(r.size()) })),
+	ifSized(number("Growth/h", FormatBytes, func(r *Row) float64 {
 		if r.Growth == nil {
 			return 0
 		}

@@ -91,9 +91,10 @@ func listOf(name string) []string {
 }
 
 type topicSize struct {
-	bytes    int64
-	replicas int
-	internal bool
+	bytes      int64
+	partitions int
+	replicas   int
+	internal   bool
 }
 
 // ReadSizes gives the rows of topics their size and growth, and adds the idle topics. What a broker does not
@@ -123,7 +124,9 @@ func (u *Usage) readSizes(ctx context.Context, cl *kgo.Client) error {
 		dirs.EachPartition(func(p kadm.DescribedLogDirPartition) {
 			if topic, ok := visible[p.Topic]; ok && !p.IsFuture {
 				size := u.sizes[p.Topic]
-				u.sizes[p.Topic] = topicSize{size.bytes + p.Size, topic.Partitions.NumReplicas(), topic.IsInternal}
+				u.sizes[p.Topic] = topicSize{
+					size.bytes + p.Size, len(topic.Partitions), topic.Partitions.NumReplicas(), topic.IsInternal,
+				}
 			}
 		})
 	}

@@ -16,22 +16,25 @@ import (
 	"ottla/protocol"
 )
 
-// formatRate returns a rate with one decimal below 10, and without any from there on.
-func formatRate(rate float64) string {
+// FormatRate returns a rate with one decimal below 10, and without any from there on.
+func FormatRate(rate float64) string {
 	if rate == 0 || rate >= 9.95 {
 		return fmt.Sprintf("%.0f", rate)
 	}
 	return fmt.Sprintf("%.1f", max(rate, 0.1))
 }
 
-// formatBytes returns an amount of bytes in the largest binary unit that it fills.
-func formatBytes(n float64) string {
+// FormatBytes returns an amount of bytes in the largest binary unit that it fills.
+func FormatBytes(n float64) string {
 	if n < 1024 {
 		return fmt.Sprintf("%.0f B", n)
 	}
 	unit := min(int(math.Log2(n))/10, 4)
-	return fmt.Sprintf("%s %ciB", formatRate(n/float64(int64(1)<<(10*unit))), " KMGT"[unit])
+	return fmt.Sprintf("%s %ciB", FormatRate(n/float64(int64(1)<<(10*unit))), " KMGT"[unit])
 }
+
+// FormatShare returns a part of 1 in percent.
+func FormatShare(share float64) string { return FormatRate(100*share) + " %" }
 
 // largest returns the entry with the highest rate, or zeros.
 func largest(rates map[string]float64) (name string, rate float64) {
@@ -81,7 +84,7 @@ func (r *Row) Activity() string {
 		}
 		if e := &r.Earlier; e[report.UsedRequests] > 0 {
 			text += fmt.Sprintf(", after %s/s in, %s/s out, %s requests/s",
-				formatBytes(e[report.UsedBytesIn]), formatBytes(e[report.UsedBytesOut]), formatRate(e[report.UsedRequests]))
+				FormatBytes(e[report.UsedBytesIn]), FormatBytes(e[report.UsedBytesOut]), FormatRate(e[report.UsedRequests]))
 		}
 		return text
 	}
@@ -132,37 +135,37 @@ func (r *Row) remarks(written map[string]float64) (remarks []string) {
 	}
 	if above(report.UsedProducerIDs) && r.Floods != "" {
 		say("creates %s producer ids a second, and writes to %s with them: it should reuse one producer",
-			formatRate(ids), r.Floods)
+			FormatRate(ids), r.Floods)
 	} else if ids >= 5*notable[report.UsedProducerIDs] {
-		say("creates %s producer ids a second: it should reuse one producer", formatRate(ids))
+		say("creates %s producer ids a second: it should reuse one producer", FormatRate(ids))
 	}
 	// An application that has just started still has the connections that it has opened.
 	reconnects := above(report.UsedConnections) && connections*5 > float64(r.Open)
 	// Each of our own commands and console pages connects anew.
 	ownTool := r.ClientID == "ottla" || r.ClientID == marker.ConsoleClientID
 	if reconnects && (!ownTool || connections >= 10*notable[report.UsedConnections]) {
-		say("opens %s connections a second: it should keep them open", formatRate(connections))
+		say("opens %s connections a second: it should keep them open", FormatRate(connections))
 	}
 	for _, api := range slices.Sorted(maps.Keys(r.APIs)) {
 		rate := r.APIs[api]
 		explained := rate <= 3*max(connections, ids) // a new connection or producer asks a few questions
 		if rate >= notable[report.UsedRequests] && rate > 2*float64(r.Open) && !followsRecords(api) && !explained {
-			say("sends %s %s requests a second", formatRate(rate), api)
+			say("sends %s %s requests a second", FormatRate(rate), api)
 		}
 	}
 	if above(report.UsedOldBytes) && r.Rates[report.UsedOldBytes] > r.Rates[report.UsedBytesOut]/4 {
 		for _, topic := range slices.Sorted(maps.Keys(r.Read)) {
 			if rate := r.Read[topic]; rate > 2*written[topic] && rate > r.Rates[report.UsedOldBytes]/4 {
 				say("reads old records of %s at %s/s, while %s/s are written: it is catching up, or rereads the topic",
-					topic, formatBytes(rate), formatBytes(written[topic]))
+					topic, FormatBytes(rate), FormatBytes(written[topic]))
 			}
 		}
 	}
 	if code, rate := largest(r.Errors); above(report.UsedErrors) && code != "" {
-		say("gets %s %s times a second", code, formatRate(rate))
+		say("gets %s %s times a second", code, FormatRate(rate))
 	}
 	if above(report.UsedRefusals) {
-		say("has %s requests or connections refused a second", formatRate(r.Rates[report.UsedRefusals]))
+		say("has %s requests or connections refused a second", FormatRate(r.Rates[report.UsedRefusals]))
 	}
 	if above(report.UsedThrottleMs) {
 		say("is throttled by a quota")
@@ -206,7 +209,7 @@ func (u *Usage) Notes() (notes []string) {
 		if rate := r.writtenInAll(); rate >= 1<<20 && rate > total/2 {
 			topics := phrase.Abbreviate(slices.Sorted(maps.Keys(r.Written)))
 			notes = append(notes, fmt.Sprintf("%s writes %s/s to %s, %.0f %% of all writes.",
-				r.who(), formatBytes(rate), topics, min(100, 100*rate/total)))
+				r.who(), FormatBytes(rate), topics, min(100, 100*rate/total)))
 		}
 	}
 	return notes
@@ -244,9 +247,9 @@ func (u *Usage) BlameWrites(topic string, maxRate float64) string {
 		return ""
 	}
 	rate, total := r.Written[topic], u.writtenBytes()[topic]
-	text := fmt.Sprintf("%s writes %s/s to %s", r.who(), formatBytes(rate), topic)
+	text := fmt.Sprintf("%s writes %s/s to %s", r.who(), FormatBytes(rate), topic)
 	if rate < total*0.9 {
-		text += fmt.Sprintf(", of %s/s in all", formatBytes(total))
+		text += fmt.Sprintf(", of %s/s in all", FormatBytes(total))
 	}
 	writers := 0 // a quota holds for each broker
 	for _, t := range u.topics {
@@ -281,7 +284,7 @@ func (u *Usage) BlameProducerIDs(topic string) string {
 	}
 	text := r.who() + " has created many producer ids in the last minute"
 	if rate := r.Rates[report.UsedProducerIDs]; rate > 0 {
-		text = fmt.Sprintf("%s creates %s producer ids a second", r.who(), formatRate(rate))
+		text = fmt.Sprintf("%s creates %s producer ids a second", r.who(), FormatRate(rate))
 	}
 	return text + ", and should reuse one producer. Only its new producers are refused while the partition has space."
 }
