@@ -114,7 +114,8 @@ func TestConsumersOfOldFormatsReadInAGroup(t *testing.T) {
 
 // commitThree writes a transaction of three records with a header, and returns their offsets and values.
 func commitThree(t *testing.T, address, topic string, codec kgo.CompressionCodec) (lines []string) {
-	cl := client(t, address, kgo.TransactionalID(topic), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codec))
+	cl := client(t, address, kgo.TransactionalID(topic), kgo.AllowAutoTopicCreation(),
+		kgo.ProducerBatchCompression(codec))
 	need(t, cl.BeginTransaction())
 	var records []*kgo.Record
 	for i := range 3 {

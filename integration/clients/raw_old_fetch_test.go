@@ -124,9 +124,10 @@ func oldFetchCases() (cases []rawCase) {
 		x.consumeOld(v, "never-created", 0, 1<<20)
 	})
 	add("long poll", with(""), func(x *exchange, v int16, topic string) {
-		answer := meanwhile[*kmsg.FetchResponse](x, v, fetching(topic, nowhere, func(r *fetchRequest, p *fetchPartition) {
+		req := fetching(topic, nowhere, func(r *fetchRequest, p *fetchPartition) {
 			r.MinBytes, r.MaxWaitMillis, p.FetchOffset = 1, 60_000, int64(v)
-		}))
+		})
+		answer := meanwhile[*kmsg.FetchResponse](x, v, req)
 		x.fill(topic, 0, batchOf("late"))
 		text, _ := x.known.renderMessages(answer().Topics[0].Partitions[0].RecordBatches, "")
 		x.turns = append(x.turns, rawTurn{fmt.Sprint("a waiting Fetch v", v), text})

@@ -84,7 +84,8 @@ func TestOnlyAHotPartitionGetsANote(t *testing.T) {
 			if err != nil || len(p.Rows) != 4 || len(p.Gaps) > 0 || p.Rows[0].Growth == nil || *p.Rows[0].Growth == 0 {
 				t.Fatalf("%+v, %v", p, err)
 			}
-			if first := p.Rows[0]; math.Abs(first.Records/first.Share-1000) > 100 || (first.Share >= 0.9) != (hotPercent > 0) {
+			first := p.Rows[0]
+			if math.Abs(first.Records/first.Share-1000) > 100 || (first.Share >= 0.9) != (hotPercent > 0) {
 				t.Errorf("the busiest partition is %+v", first)
 			}
 			used, err := usageadmin.Read(ctx, cl)

@@ -102,7 +102,8 @@ func (f *fetchCall) readMessages(r *fetchRead, o log.ReadOptions) (answered bool
 func (c *conversion) convertRange(batches log.Range) error {
 	var h batch.Header
 	head := make([]byte, batch.HeaderSize)
-	for at, end := batches.Position, batches.Position+int64(batches.Size); at < end && !c.stopped; at += int64(h.Size()) {
+	end := batches.Position + int64(batches.Size)
+	for at := batches.Position; at < end && !c.stopped; at += int64(h.Size()) {
 		if n, err := batches.Source.ReadAt(head, at); n < len(head) {
 			return fmt.Errorf("%w: %w", kerr.KafkaStorageError, err)
 		}
