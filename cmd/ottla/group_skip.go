@@ -133,8 +133,9 @@ func addSkipCommands(c *cobra.Command, cl *kgo.Client, r *groupadmin.GroupReport
 // writeStuck writes the paragraphs of `ottla group explain` about stuck partitions.
 func writeStuck(w io.Writer, stuck []groupadmin.StuckPartition, now time.Time) {
 	for _, p := range stuck[:min(len(stuck), maxStuckShown)] {
-		fmt.Fprintf(w, "\nPartition %s is stuck at offset %d since %s, with a lag of %s. To skip the record there, run:\n  %s\n",
-			admin.PartitionName(p.Topic, p.Partition), p.Offset, pastTime(p.Since, now), count(p.Lag, "record"), p.Command)
+		fmt.Fprintf(w, "\nPartition %s is stuck at offset %d since %s, with a lag of %s.\n",
+			admin.PartitionName(p.Topic, p.Partition), p.Offset, pastTime(p.Since, now), count(p.Lag, "record"))
+		fmt.Fprintf(w, "To skip the record there, run:\n  %s\n", p.Command)
 	}
 	if more := len(stuck) - maxStuckShown; more > 0 {
 		fmt.Fprintf(w, "\n--output json lists %s.\n", count(int64(more), "more stuck partition"))

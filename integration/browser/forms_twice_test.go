@@ -113,6 +113,8 @@ func groupForms(b repeater) {
 	b.open("/console/group/reset", "name", "reader", "to", "end")
 	b.pressTwice("Apply these offsets", "--offsets read:0=4")
 	b.pressTwice("Undo the reset", "read 0 4 10 6")
+	b.press("Skip")
+	b.confirmTwice("Show the record", "read 0 5 10 5")
 	b.confirmTwice("Delete", "Deleted group reader")
 }
 

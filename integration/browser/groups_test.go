@@ -122,6 +122,35 @@ func TestAResetCommitsExactlyItsPreview(t *testing.T) {
 	})
 }
 
+func TestASkipShowsItsRecordAndAsksAboutEarlierOnes(t *testing.T) {
+	t.Parallel()
+	eachCluster(t, func(t *testing.T, c *cluster) {
+		c.createTopic(t, "toxic", 1, kgo.StringRecord("a"), kgo.StringRecord("<b>bad</b>"), kgo.StringRecord("c"),
+			kgo.StringRecord("worse"), kgo.StringRecord("e"))
+		commit(t, c.client(t), "choker", "toxic", 1)
+		b := c.visit(t)
+		b.open("/console/group", "name", "choker")
+		b.pressInRow("toxic", "Skip")
+		b.press("Show the record")
+		b.see("Skip this record?", `value "<b>bad</b>"`)
+		b.confirm()
+		b.see("Skipped the record at offset 1", "toxic 0 2 5 3", "reset-offsets choker --offsets toxic:0=1")
+
+		b.pressInRow("toxic", "Skip")
+		b.fill("offset", "9")
+		b.press("Show the record")
+		b.see("no record at offset 9")
+		b.fill("offset", "3")
+		b.press("Show the record")
+		b.see(`value "worse"`, "up to 1 earlier record from offset 2 on")
+		b.fill("confirmation", "from 2")
+		b.confirm()
+		b.see("Skipped the records at offsets 2 to 3", "toxic 0 4 5 1")
+		b.press("Undo the reset")
+		b.see("toxic 0 2 5 3")
+	})
+}
+
 func TestARowResetsOnlyItsPartition(t *testing.T) {
 	t.Parallel()
 	for _, topic := range []string{"row-a", "row-b"} {

@@ -127,6 +127,8 @@ var consoleGroupRows = []teamRow{
 	{"POST group/configs?name=pay.billing", "consumer.session.timeout.ms=50000", forOwner, "Saved 1 config"},
 	{"GET group/reset?name=pay.billing&to=end", "", forTheTeam, ""},
 	{"POST group/reset?name=pay.billing", "offsets=pay.orders+0+1", forTheTeam, "Reset the offsets"},
+	{"GET group/skip?name=pay.billing&topic=pay.orders&partition=0&offset=1", "", forTheTeam, "Offset of the record"},
+	{"POST group/skip?name=pay.billing&topic=pay.orders&partition=0", "offset=1", forTheTeam, "Skipped the record"},
 	{"POST group/delete?name=pay.billing", "", forOwner, "Deleted group"},
 
 	{"GET queues", "", forAll, "pay.jobs"},

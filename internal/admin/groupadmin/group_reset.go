@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/meta/offsetreset"
+	"ottla/protocol"
 )
 
 // ResetPlan is a group's committed offsets before and after a reset.
@@ -28,7 +29,7 @@ type ResetPlan struct {
 	ServesLeases bool
 	// Members counts those that the reset makes rejoin.
 	Members int
-	// NeverJoined says that the group has offsets, but no consumer has joined it.
+	// NeverJoined says that the group exists, but no consumer has joined it.
 	NeverJoined bool
 
 	exists bool
@@ -150,10 +151,7 @@ func ApplyReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.
 	if described.IsQueue {
 		err = setShareOffsets(ctx, cl, group, offsets)
 	} else {
-		err = sendReset(ctx, cl, resetRequest(group, offsets))
-	}
-	if errors.Is(err, errNotOffered) {
-		return fmt.Errorf("%w; stop its consumers first, or they would overwrite the new offsets", err)
+		err = sendReset(ctx, cl, resetRequest(group, offsets), "stop its consumers first")
 	}
 	if err != nil {
 		return admin.Needs(err, "read", "topic", slices.Sorted(maps.Keys(offsets))...)
@@ -235,21 +233,17 @@ func resetRequest(group string, offsets kadm.Offsets) *kmsg.OffsetCommitRequest 
 	return req
 }
 
-// The refusals of a reset, after which nothing has changed.
-var (
-	errNotOffered = errors.New("its coordinator cannot move a running group: it is Apache Kafka or an older ottla, " +
-		"or the cluster's upgrade is not finalized")
-	errMoved   = errors.New("its offset has just changed; check whether it is still stuck")
-	errPending = errors.New("an open transaction holds its offset in that partition; try again when that has ended")
-)
+// resetRefusal is the failure of a reset that has changed nothing.
+type resetRefusal struct{ error }
 
 // MayHaveReset reports whether offsets may have changed although ApplyReset or ApplySkip has failed.
 func MayHaveReset(err error) bool {
-	refusals := []error{errNotOffered, errMoved, errPending, kerr.GroupAuthorizationFailed}
-	return !slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })
+	_, refused := errors.AsType[resetRefusal](err)
+	return !refused && !errors.Is(err, kerr.GroupAuthorizationFailed)
 }
 
-func sendReset(ctx context.Context, cl *kgo.Client, req *kmsg.OffsetCommitRequest) error {
+// sendReset takes the advice for a coordinator that does not offer the request.
+func sendReset(ctx context.Context, cl *kgo.Client, req *kmsg.OffsetCommitRequest, advice string) error {
 	resp, err := req.RequestWith(ctx, cl)
 	if err == nil {
 		for _, t := range resp.Topics {
@@ -258,13 +252,19 @@ func sendReset(ctx context.Context, cl *kgo.Client, req *kmsg.OffsetCommitReques
 			}
 		}
 	}
+	var cause string
 	switch err {
 	case kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.UnsupportedVersion:
-		err = errNotOffered
+		cause = "its coordinator does not offer this, because it is Apache Kafka or an older ottla, or the cluster's " +
+			"upgrade is not finalized; " + advice
 	case offsetreset.ErrMoved:
-		err = errMoved
+		cause = "its offset has just changed; check whether it is still stuck"
 	case kerr.UnstableOffsetCommit:
-		err = errPending
+		cause = "an open transaction holds its offset in that partition; try again when that has ended"
+	default:
+		return admin.ToRead.Group(req.Group).Cannot("commit the offsets of group", err, "")
 	}
-	return admin.ToRead.Group(req.Group).Cannot("commit the offsets of group", err, "")
+	return resetRefusal{
+		fmt.Errorf("cannot move group %s, and nothing was changed: %s", protocol.Printable(req.Group), cause),
+	}
 }

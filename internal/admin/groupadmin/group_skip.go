@@ -5,7 +5,6 @@ package groupadmin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -98,7 +97,8 @@ func (p SkipPlan) Preceding() string {
 	if p.First >= p.Record.Offset {
 		return ""
 	}
-	return fmt.Sprintf("up to %s from offset %d on", admin.Quantity(int(p.Record.Offset-p.First), "earlier record"), p.First)
+	records := admin.Quantity(int(p.Record.Offset-p.First), "earlier record")
+	return fmt.Sprintf("up to %s from offset %d on", records, p.First)
 }
 
 // OnlyRejoins reports whether the group has already committed the offset after the record.
@@ -127,10 +127,7 @@ func ApplySkip(ctx context.Context, cl *kgo.Client, group string, p SkipPlan) er
 	req.Generation = math.MaxInt32 // so that a broker that would not compare the offset refuses also an empty group
 	req.Topics[0].TopicID = p.TopicID
 	offsetreset.SetInt64(&req.Topics[0].Partitions[0].UnknownTags, offsetreset.ExpectedTag, p.Committed)
-	err := sendReset(ctx, cl, req)
-	if errors.Is(err, errNotOffered) {
-		return fmt.Errorf(`%w; stop its consumers, and use "ottla group reset-offsets"`, err)
-	}
+	err := sendReset(ctx, cl, req, `stop its consumers, and use "ottla group reset-offsets"`)
 	return admin.Needs(err, "read", "topic", p.Record.Topic)
 }
 

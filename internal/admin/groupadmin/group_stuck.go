@@ -25,8 +25,8 @@ const (
 )
 
 // StuckCaution goes with every offer to skip the record at a committed offset.
-const StuckCaution = "Check the consumer's log first. It may fail on another record than the one at its committed " +
-	"offset, or for a cause that skipping does not cure."
+const StuckCaution = "Compare the offset with the consumer's log first. A consumer that commits after each poll may " +
+	"be failing on a later record, and librdkafka with automatic commits on the previous one."
 
 // StuckPartition is a partition in which a running group does not advance, although records wait.
 type StuckPartition struct {
