@@ -74,7 +74,9 @@ func stuckIn(t *testing.T, address string, later time.Duration) *groupadmin.Grou
 
 func TestARunningConsumerGetsPastAPoisonRecordAndBack(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t)
+	n := startFailingNode(t)
+	t.Cleanup(func() { n.stop(t) }) // after the consumer has left
+	b := broker{address: n.Addr().String()}
 	b.says(t, "", "topic create orders -p 1")
 	b.says(t, "a\npoison\nb\n", "produce orders")
 	expect := retryPoison(t, b.address)
@@ -96,7 +98,16 @@ func TestARunningConsumerGetsPastAPoisonRecordAndBack(t *testing.T) {
 	runUndo(t, printed)
 	b.says(t, "", "group describe billing", "orders 0 1 3 2")
 	expect("poison")
-	b.says(t, "", "group reset billing --to start", "running with 1 member; it will read 1 record again")
+
+	const reset = "/console/group/reset?name=billing&to=start"
+	_, preview := n.browse(t, reset, nil)
+	_, question := n.browse(t, reset, hiddenFields(preview))
+	if !strings.Contains(question, "running with 1 member; it will read 1 record again") {
+		t.Errorf("the console asks: %s", question)
+	}
+	if status, page := n.browse(t, reset, hiddenFields(question)); status != http.StatusSeeOther {
+		t.Fatalf("status %d: %s", status, page)
+	}
 	expect("a")
 }
 
@@ -104,7 +115,8 @@ func TestASkipTakesOnlyTheRecordsThatItIsTold(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
 	b.says(t, "", "topic create orders -p 1")
-	producer, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.TransactionalID("p"), kgo.DefaultProduceTopic("orders"))
+	producer, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.TransactionalID("p"),
+		kgo.DefaultProduceTopic("orders"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +177,8 @@ func TestAResetIsAllOrNothingAndASkipWaitsForATransaction(t *testing.T) {
 		"group skip ledger -t secret -p 0 --offset 0":       "topic/secret",
 		"group reset ledger --topic payments,secret --to 0": "topic/secret",
 	} {
-		if _, err := run(t.Context(), nil, u.as(u.name, u.password, line)...); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := run(t.Context(), nil, u.as(u.name, u.password, line)...)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", line, err, want)
 		}
 	}

@@ -176,7 +176,7 @@ var outageCommands = map[string][2]string{
 	"group explain":        {"GROUP", "unknown in 2 partitions"},
 	"group delete":         {"SPARE", "outcome is unknown"},
 	"group reset-offsets":  {"GROUP --to start", notDone},
-	"group skip":           {"GROUP --topic orders --partition 0 --offset 0", notDone},
+	"group skip":           {"GROUP --topic orders --partition 0 --offset 0", "nothing was changed|" + anyOutcome},
 	"mirror create":        {"old --from HTTP", notDone}, // an address of this test
 	"mirror alter":         {"old --throttle 1MB", "cannot describe mirror old"},
 	"mirror list":          {"", "NAME +SOURCE|cannot list mirrors"},
@@ -252,7 +252,8 @@ var outagePages = map[string]string{
 	"POST /console/topic/delete":        notDone,
 	"POST /console/trash/restore":       "annot list the trash: .*quorum",
 	"POST /console/trash/purge":         "annot list the trash: .*quorum",
-	"POST /console/queue/unblock":       "No such record|" + notDone, // the survivor may be the leader
+	"POST /console/queue/unblock":       "No such record|" + notDone,         // the survivor may be the leader
+	"POST /console/group/skip":          "nothing was changed|" + anyOutcome, // another check may move the offset
 	"POST /console/balance/stop":        "not started",
 }
 

@@ -6,7 +6,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
+	"net/http"
 	"os/exec"
 	"slices"
 	"strings"
@@ -17,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/kafka"
+	"ottla/integration/process"
 	"ottla/internal/admin/groupadmin"
 )
 
@@ -38,14 +41,27 @@ type poisonedApplications struct {
 func TestOneCommandGetsARunningGroupPastAPoisonRecord(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()
-	c := &trashCluster{t, ctx, nodes{startOttla(t)}}
+	node := &process.Node{Address: unusedAddress(t), HTTP: unusedAddress(t), Data: t.TempDir()}
+	b := oneOfOttla(node)
+	b.restart(t)
+	t.Cleanup(func() { b.stop(t) })
+	c := &trashCluster{t, ctx, nodes{b}}
 	c.run("topic create orders --partitions 1")
-	a := startPoisoned(ctx, t, c.all[0].address)
+	a := startPoisoned(ctx, t, b.address)
 	defer a.logErrors()
 	a.send("0", "1", "2")
 	a.awaitCommits(3)
 
 	a.send("3", "4", "poison", "6", "7")
+	a.awaitEach("been shown as stuck in the console", func(group string) bool {
+		resp, err := http.Get("http://" + node.HTTP + "/console/group?name=" + group)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		page, err := io.ReadAll(resp.Body)
+		return err == nil && strings.Contains(string(page), "orders-0 is stuck at offset 5")
+	}, "java-consumer-seek")
 	for _, group := range a.groups {
 		stuck := a.awaitStuck(c, group)
 		command := "group skip " + group + " --topic orders --partition 0 --offset 5"

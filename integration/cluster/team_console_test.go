@@ -128,7 +128,8 @@ var consoleGroupRows = []teamRow{
 	{"GET group/reset?name=pay.billing&to=end", "", forTheTeam, ""},
 	{"POST group/reset?name=pay.billing", "offsets=pay.orders+0+1", forTheTeam, "Reset the offsets"},
 	{"GET group/skip?name=pay.billing&topic=pay.orders&partition=0&offset=1", "", forTheTeam, "Offset of the record"},
-	{"POST group/skip?name=pay.billing&topic=pay.orders&partition=0", "offset=1", forTheTeam, "Skipped the record"},
+	// The member asks before the owner, and a record is skipped only once.
+	{"POST group/skip?name=pay.billing&topic=pay.orders&partition=0", "offset=1", "409 200 403", "already past"},
 	{"POST group/delete?name=pay.billing", "", forOwner, "Deleted group"},
 
 	{"GET queues", "", forAll, "pay.jobs"},
