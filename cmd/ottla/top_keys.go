@@ -77,7 +77,7 @@ func decodeKeys(ctx context.Context, cl *kgo.Client, topic string, rows []keyRow
 func (v keysView) text() string {
 	window := "in the topic"
 	if v.WindowSeconds > 0 {
-		window = "of the last " + count(int64(v.WindowSeconds/60), "minute")
+		window = fmt.Sprintf("of the last %d min", v.WindowSeconds/60)
 	}
 	text := fmt.Sprintf("Sampled %d of about %.0f committed records %s, and fetched %s.\n",
 		v.SampledRecords, v.Records, window, usageadmin.FormatBytes(float64(v.FetchedBytes)))

@@ -34,7 +34,12 @@ func FormatBytes(n float64) string {
 }
 
 // FormatShare returns a part of 1 in percent.
-func FormatShare(share float64) string { return FormatRate(100*share) + " %" }
+func FormatShare(share float64) string {
+	if 0 < share && share < 0.001 {
+		return "<0.1 %"
+	}
+	return FormatRate(100*share) + " %"
+}
 
 // largest returns the entry with the highest rate, or zeros.
 func largest(rates map[string]float64) (name string, rate float64) {
