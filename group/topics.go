@@ -29,6 +29,6 @@ type Restore struct {
 	At time.Time // when it left the trash
 	// Swapped says that it took another topic's name then, and Swapping that it serves no client yet.
 	Swapped, Swapping bool
-	// AwaitsPositions says that it comes from the backup, and its groups are yet to get their positions.
+	// AwaitsPositions says that it is a copy, and its groups are yet to get their positions.
 	AwaitsPositions bool
 }

@@ -64,8 +64,15 @@ func (a Arrival) Age() protocol.Age {
 
 func (a Arrival) widthMs() int64 { return a.LastMs - a.FirstMs }
 
-func (a Arrival) join(b Arrival) Arrival {
+// Join returns the bounds of the records of both.
+func (a Arrival) Join(b Arrival) Arrival {
 	return Arrival{min(a.FirstMs, b.FirstMs), max(a.LastMs, b.LastMs), max(a.LateMs, b.LateMs)}
+}
+
+// Near reports whether later records may share the bounds of a without making them much less precise.
+func (a Arrival) Near(later Arrival) bool {
+	widened := a.Join(later).widthMs() - later.widthMs()
+	return widened <= max(arrivalStepMs, (nowMs()-later.LastMs)/arrivalPrecision)
 }
 
 const (
@@ -103,7 +110,7 @@ func (t *arrivals) add(end protocol.Offset, a Arrival, segs []*segment.Segment, 
 	defer t.mu.Unlock()
 	t.unsaved = true
 	if n := len(t.spans); n > 0 && segs[len(segs)-1].Size() > 0 {
-		if joined := t.spans[n-1].join(a); joined.widthMs() <= a.widthMs()+arrivalStepMs {
+		if joined := t.spans[n-1].Join(a); joined.widthMs() <= a.widthMs()+arrivalStepMs {
 			t.spans[n-1] = arrivalSpan{end, joined}
 			return
 		}
@@ -119,7 +126,7 @@ func (t *arrivals) thin(segs []*segment.Segment, now int64) {
 	kept := t.spans[:0]
 	for _, s := range t.spans[t.after(segs[0].Base()):] {
 		if n := len(kept); n > 0 && segs[segmentAt(segs, s.end-1)].Base() < kept[n-1].end {
-			if joined := kept[n-1].join(s.Arrival); joined.widthMs() <= (now-joined.LastMs)/arrivalPrecision {
+			if joined := kept[n-1].Join(s.Arrival); joined.widthMs() <= (now-joined.LastMs)/arrivalPrecision {
 				kept[n-1] = arrivalSpan{s.end, joined}
 				continue
 			}
@@ -159,7 +166,7 @@ func (l *Log) Arrival(from, to protocol.Offset) Arrival {
 	}
 	a := t.spans[i].Arrival
 	for ; t.spans[i].end < to && i+1 < len(t.spans); i++ {
-		a = a.join(t.spans[i+1].Arrival)
+		a = a.Join(t.spans[i+1].Arrival)
 	}
 	return a
 }

@@ -31,6 +31,8 @@ type Config struct {
 	UntilFinished bool
 	Mirror        Mirror // see SetMirror
 	Restoring     bool   // see SetRestoring
+	// CompactionPaused keeps a tombstone until a copy of the topic has got it.
+	CompactionPaused bool
 	// TrustsTimestamps says that a node may run a release that counts ages from timestamps; see TrustTimestamps.
 	TrustsTimestamps bool
 }

@@ -33,6 +33,9 @@ func (c Config) Mirrored() bool { return c.Mirror.Name != "" }
 
 // CompactionLimit lowers the offset up to which compaction may go to what the source has compacted.
 func (c Config) CompactionLimit(limit protocol.Offset) protocol.Offset {
+	if c.CompactionPaused {
+		return 0
+	}
 	if c.Copied() {
 		return min(limit, c.Mirror.Compacted)
 	}

@@ -34,6 +34,7 @@ func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings 
 	s.mirrored = img.MirroredTopic(t.ID)
 	s.restoring = img.Unfinished(t.ID)
 	s.undo = undoOf(img, t)
+	s.log.CompactionPaused = img.InRepartition(t)
 	s.log.Diskless.Pointers = img.HasPointers(t.Name)
 	if img.InheritedGeneration() == image.JournalUnread { // the topic may be tiered, and have another retention
 		s.keepAsTiered()

@@ -24,7 +24,9 @@ func (t *topicSettings) logConfig(partition int32) log.Config {
 // configure applies what has to be in force before a leadership of the same image begins.
 func (p *Partition) configure(c log.Config) {
 	p.configureTiering(&c)
-	if old := p.log.Config(); old.Mirror != c.Mirror || old.Diskless != c.Diskless || old.Restoring != c.Restoring {
+	old := p.log.Config()
+	swapChanged := old.Restoring != c.Restoring || old.CompactionPaused != c.CompactionPaused
+	if old.Mirror != c.Mirror || old.Diskless != c.Diskless || swapChanged {
 		p.log.SetConfig(c)
 	}
 }

@@ -114,3 +114,8 @@ func (u *undo) restoredEnd(p *Partition) protocol.Offset {
 	}
 	return protocol.Offset(u.starts[n].Load() - 1)
 }
+
+// Age returns how long ago the records from offset from up to to arrived.
+func (r *Reader) Age(from, to protocol.Offset) protocol.Age {
+	return r.partition.log.Age(r.partition.log.Arrival(from, to))
+}

@@ -213,6 +213,7 @@ var outageCommands = map[string][2]string{
 	"topic delete":         {"orders", notDone},
 	"topic describe":       {"orders", `orders .* 0 +1\n(?s:.*)incomplete`},
 	"topic list":           {"", "orders"},
+	"topic repartition":    {"orders -p 5 --partitioner java", notDone},
 	"trash list":           {"", "NAME +ID(?s:.*)may be outdated"},
 	"trash purge":          {"--all", "cannot list the trash: .*quorum"},
 	"txn abort":            {"unused", "does not exist|" + anyOutcome}, // the survivor may be its coordinator

@@ -30,7 +30,7 @@ func newTopic() *cobra.Command {
 	c.AddCommand(newTopicCopy(&to))
 	to.flag(c)
 	c.AddCommand(newTopicCreate(&to), newTopicList(&to), newTopicDescribe(&to), newTopicAlter(&to), newTopicDelete(&to))
-	c.AddCommand(newTopicTrim(&to), newTopicAcceptLoss(&to), newTopicRestore(&to))
+	c.AddCommand(newTopicTrim(&to), newTopicAcceptLoss(&to), newTopicRestore(&to), newTopicRepartition(&to))
 	return c
 }
 

@@ -67,7 +67,8 @@ func (d *decision) growTopic(t *kmsg.CreatePartitionsRequestTopic) error {
 	case int(t.Count) < before:
 		return protocol.Errorf(kerr.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, before, t.Count)
 	case slices.Contains(d.view.InSwap(), topic.ID): // a merge places the keys by the partition counts of its start
-		return protocol.Errorf(kerr.PolicyViolation, "Topic %s is being restored. Add the partitions afterwards.", t.Topic)
+		return protocol.Errorf(kerr.PolicyViolation, "Topic %s is being restored or repartitioned. Add the partitions "+
+			"afterwards.", t.Topic)
 	}
 	if err := d.checkNotFollowed(t.Topic, "its partition count"); err != nil {
 		return err

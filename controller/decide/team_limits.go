@@ -113,12 +113,15 @@ func (d *decision) checkBackupRestoreForTeam(b *topicrestore.Begin) error {
 	if of == nil {
 		return nil
 	}
-	running := slices.DeleteFunc(slices.Clone(d.view.RestoringTopics()), func(t *image.Topic) bool {
-		return d.view.TeamOf(t) != of
-	})
+	running := map[protocol.TopicID]bool{}
+	for _, t := range slices.Concat(d.view.RestoringTopics(), d.view.SwappingTopics()) {
+		if d.view.TeamOf(t) == of {
+			running[t.ID] = true
+		}
+	}
 	if len(running) >= maxRestoresOfTeam {
-		return protocol.Errorf(kerr.PolicyViolation, "Team %s is restoring %d topics already. Wait until one has finished.",
-			of.Name, len(running))
+		return protocol.Errorf(kerr.PolicyViolation, "Team %s is restoring %d topics already, repartitions included. "+
+			"Wait until one has finished.", of.Name, len(running))
 	}
 	return d.view.CheckTeamHasSpace(of)
 }

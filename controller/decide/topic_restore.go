@@ -78,7 +78,9 @@ func (d *decision) beginTopicRestore(b *topicrestore.Begin) error {
 	if err := d.checkNewName(b.Name, false, map[string]string{}); err != nil {
 		return err
 	}
-	return d.createRestoredTopic(b, b.Name)
+	id, err := d.createPlanned(b, b.Name)
+	d.records = append(d.records, d.view.RestoreRecords(id, &b.Origin, b.Partitions)...)
+	return err
 }
 
 // beginHiddenRestore creates the topic in the trash, from where it takes the live one's place once it is whole.
@@ -94,17 +96,21 @@ func (d *decision) beginHiddenRestore(b *topicrestore.Begin, later []*image.Topi
 	if err != nil {
 		return err
 	}
-	id := d.NewTopicID()
-	d.NewTopicID = func() protocol.TopicID { return id }
-	if err := d.createRestoredTopic(b, trash.HiddenName(id)); err != nil {
-		return err
-	}
-	d.trashTopic(&image.Topic{ID: id, Name: b.Name})
-	d.records = append(d.records, d.view.SwapRecords(id, swap)...)
-	return nil
+	id, err := d.createInTrash(b)
+	d.records = slices.Concat(d.records, d.view.RestoreRecords(id, &b.Origin, b.Partitions), d.view.SwapRecords(id, swap))
+	return err
 }
 
-func (d *decision) createRestoredTopic(b *topicrestore.Begin, name string) error {
+// createInTrash creates a topic that is to take the name b.Name later. After an error the decision's records are void.
+func (d *decision) createInTrash(b *topicrestore.Begin) (protocol.TopicID, error) {
+	id := d.NewTopicID()
+	d.NewTopicID = func() protocol.TopicID { return id }
+	_, err := d.createPlanned(b, trash.HiddenName(id))
+	d.trashTopic(&image.Topic{ID: id, Name: b.Name})
+	return id, err
+}
+
+func (d *decision) createPlanned(b *topicrestore.Begin, name string) (protocol.TopicID, error) {
 	topic := kmsg.CreateTopicsRequestTopic{
 		Topic: name, NumPartitions: int32(len(b.Partitions)), ReplicationFactor: b.ReplicationFactor,
 	}
@@ -114,11 +120,8 @@ func (d *decision) createRestoredTopic(b *topicrestore.Begin, name string) error
 	}
 	d.strict = true
 	var created kmsg.CreateTopicsResponseTopic
-	if err := d.createTopic(&topic, &created); err != nil {
-		return err
-	}
-	d.records = append(d.records, d.view.RestoreRecords(created.TopicID, &b.Origin, b.Partitions)...)
-	return nil
+	err := d.createTopic(&topic, &created)
+	return created.TopicID, err
 }
 
 // checkNoQueueAwaits refuses a name that the configs of a queue refer to, unless that queue gets its position. It would

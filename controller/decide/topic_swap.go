@@ -61,7 +61,7 @@ func (d *decision) planSwap(r swapRequest) (*topicrestore.Swap, error) {
 	case r.Merge && r.Replace:
 		return nil, protocol.Errorf(kerr.InvalidRequest, "A restore cannot both merge and replace.")
 	case other != nil:
-		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Another topic is being restored as %s.", r.name)
+		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Another restore or a repartition is about to replace topic %s.", r.name)
 	case d.view.MetadataLevel() < record.LevelOfSafeDefaults:
 		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Another topic has the name %s, or has had it. Choose "+
 			"another name with --as, or finalize the upgrade and repeat the command.", r.name)
@@ -139,6 +139,9 @@ func (d *decision) stepSwap(step *topicrestore.Step) error {
 	if t == nil || swap == nil || swap.Since != step.Since || step.To < swap.Phase || step.To > swap.Phase+1 {
 		return nil
 	}
+	if swap.Repartition != nil && !d.stepRepartition(t, swap, step) {
+		return nil
+	}
 	advances, back := step.To > swap.Phase, d.view.Return(t.ID)
 	swap.Phase, swap.Problem = step.To, step.Problem
 	swap.DrainUntilMs, swap.HoldUntilMs = step.DrainUntilMs, step.HoldUntilMs
@@ -186,10 +189,14 @@ func (d *decision) finishSwap(t *image.Topic, swap *topicrestore.Swap, step *top
 	}
 	outcome := &topicrestore.Outcome{
 		Merged: swap.Merge, Records: step.Records, Keyless: step.Keyless,
-		Unchecked: step.Records > 0 && config.ChecksSchemas(d.view.Config(config.Topic, t.Name)),
+		Unchecked: swap.Merge && step.Records > 0 && config.ChecksSchemas(d.view.Config(config.Topic, t.Name)),
 	}
 	for _, source := range swap.Sources {
 		switch merged := d.view.TopicByID(source.ID); {
+		case swap.Repartition != nil:
+			replaced := d.view.Return(source.ID)
+			replaced.Repartitioned = true
+			d.records = append(d.records, d.view.ReturnRecords(source.ID, replaced)...)
 		case !swap.Merge:
 		case merged == nil:
 			outcome.Incomplete = true
@@ -199,6 +206,7 @@ func (d *decision) finishSwap(t *image.Topic, swap *topicrestore.Swap, step *top
 	}
 	back := d.view.Return(t.ID)
 	back.Starts, back.Unmerged, back.Outcome = nil, nil, outcome
+	back.Repartitioned = false
 	back.Ms, back.Epochs = d.now.UnixMilli(), t.NextLeaderEpochs()
 	d.records = slices.Concat(d.records, d.view.SwapRecords(t.ID, nil), d.view.ReturnRecords(t.ID, back))
 	d.raiseLeaderEpochs(t)
@@ -207,13 +215,17 @@ func (d *decision) finishSwap(t *image.Topic, swap *topicrestore.Swap, step *top
 
 // cancelSwap leaves each topic where it is. A later swap goes on after the records that this one has appended.
 func (d *decision) cancelSwap(t *image.Topic, reason string) {
-	if d.view.Restoring(t.ID) {
+	swap := d.view.Swap(t.ID)
+	switch {
+	case d.view.Restoring(t.ID):
 		d.deleteTopic(t)
+		return
+	case swap.Repartition != nil && swap.Phase < topicrestore.Swapped:
+		d.cancelRepartition(t, swap, reason)
 		return
 	}
 	back := d.view.Return(t.ID)
 	back.Outcome = &topicrestore.Outcome{Cancelled: reason}
-	swap := d.view.Swap(t.ID)
 	for _, source := range swap.Sources {
 		if swap.Merge && !slices.Contains(back.Unmerged, source.ID) {
 			back.Unmerged = append(back.Unmerged, source.ID)

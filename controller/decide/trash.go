@@ -39,8 +39,13 @@ func (d *decision) changeTrash(req *kmsg.EnvelopeRequest) (Outcome, error) {
 		err = protocol.Errorf(kerr.InvalidRequest, "The change of the trash is malformed: %v.", err)
 	case c.Action == trash.Expire:
 		d.expireTrash(c.MinAgeMs)
+	case c.Action == trash.Repartition:
+		answer, err = d.repartition(c.As, c.Repartition)
 	case t == nil || t.Trashed == nil:
 		err = protocol.Errorf(kerr.UnknownTopicID, "The topic has left the trash: it was restored or purged.")
+	case c.Reason == "" && d.view.InRepartition(t):
+		err = protocol.Errorf(kerr.PolicyViolation, "The repartition of topic %s is working on this topic. End it with "+
+			"`ottla topic repartition %[1]s --cancel`.", t.Trashed.Name)
 	case c.Action == trash.Restore:
 		answer, err = d.restoreTopic(t, c)
 	case c.Action != trash.Purge:
@@ -61,12 +66,12 @@ func (d *decision) changeTrash(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	return d.outcome(resp, false)
 }
 
-// purgeInOrder stops at a topic that has left the trash or is repeated, and returns how many it has purged.
+// purgeInOrder returns how many topics it has purged before the first that it cannot.
 func (d *decision) purgeInOrder(ids []protocol.TopicID) int {
 	purged := map[protocol.TopicID]bool{}
 	for _, id := range ids {
 		t := d.view.TopicByID(id)
-		if t == nil || t.Trashed == nil || purged[id] {
+		if t == nil || t.Trashed == nil || purged[id] || d.view.InRepartition(t) {
 			break
 		}
 		purged[id] = true

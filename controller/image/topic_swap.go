@@ -57,6 +57,20 @@ func (i *Image) InSwap() (ids []protocol.TopicID) {
 	return ids
 }
 
+// InRepartition reports whether a topic is the source or the copy of a repartition.
+func (i *Image) InRepartition(t *Topic) bool {
+	return slices.ContainsFunc(i.SwappingTopics(), func(copied *Topic) bool {
+		swap := i.Swap(copied.ID)
+		return swap.Repartition != nil && (copied.ID == t.ID || swap.HasSource(t.ID))
+	})
+}
+
+// NeverNamed reports whether a topic in the trash was created there, to take a name in a swap.
+func (i *Image) NeverNamed(id protocol.TopicID) bool {
+	swap := i.Swap(id)
+	return swap != nil && (swap.Repartition != nil || i.Restoring(id))
+}
+
 // HeldUntilMs returns the HoldUntilMs of the swap that is about to take a topic's name, or 0.
 func (i *Image) HeldUntilMs(t *Topic) int64 {
 	if _, swap := i.SwapFor(t.Name); swap != nil {

@@ -183,3 +183,6 @@ const LevelOfSafeDefaults int16 = 10
 
 // LevelOfTeams is the level of Feature from which a cluster has teams, groups of users and rules for topics.
 const LevelOfTeams int16 = 10
+
+// LevelOfRepartitions lets a swap hold a copy with another number of partitions.
+const LevelOfRepartitions int16 = 10

@@ -61,3 +61,30 @@ func (s *Store) Restore(
 	}
 	return e.records, growth
 }
+
+// In returns a group's committed offsets in a topic that has the name or has had it, by partition.
+func (s *Store) In(group, name string, id protocol.TopicID) map[int32]protocol.Offset {
+	found := map[int32]protocol.Offset{}
+	if of, ok := s.groups.Get(group); ok {
+		for key, c := range of.All() {
+			if owner := s.owner(key, c); owner == id || (owner.IsZero() && key.Topic == name) {
+				found[key.Partition] = c.Offset
+			}
+		}
+	}
+	return found
+}
+
+// Place returns the records that set a group's offsets in the partitions of a topic from first on.
+func (s *Store) Place(
+	now time.Time, group string, id protocol.TopicID, name string, first int32, offsets []protocol.Offset,
+) []runtime.Record {
+	e := newEncoder(group, len(offsets))
+	for n, offset := range offsets {
+		s.put(e, protocol.TopicPartition{Topic: name, Partition: first + int32(n)}, Commit{
+			Offset: offset, LeaderEpoch: protocol.NoLeaderEpoch, TopicID: id,
+			CommitMs: now.UnixMilli(), ExpireMs: protocol.NoTimestamp,
+		})
+	}
+	return e.records
+}

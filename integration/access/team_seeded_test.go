@@ -120,6 +120,9 @@ func (o *seededOwner) requests() []kmsg.Request {
 		private(trash.Tag, trash.Request{Action: trash.List}),
 		private(trash.Tag, trash.Request{
 			Action: pick(r, trash.Restore, trash.Purge), ID: id, As: o.name(), AllowWiderAccess: true}),
+		private(trash.Tag, trash.Request{Action: trash.Repartition, As: o.name(), Repartition: topicrestore.RepartitionRequest{
+			Partitions: 2, Partitioner: "java", Finish: &topicrestore.Finish{}, Cancel: r.IntN(4) == 0,
+		}}),
 		private(topicrestore.Tag, topicrestore.Request{Topic: o.name(), As: o.name(), AllowWiderAccess: true}),
 		private(protocol.MirrorCommandTag, mirror.Request{Op: mirror.Describe}),
 		private(protocol.MirrorCommandTag, mirror.Request{Op: mirror.Create, Mirror: "m"}),

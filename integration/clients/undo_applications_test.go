@@ -69,13 +69,18 @@ type orderApplications struct {
 	startStreams func()
 }
 
-func startOrderApplications(ctx context.Context, t *testing.T, seeds []string) *orderApplications {
+func newOrderApplications(ctx context.Context, t *testing.T, seeds []string) *orderApplications {
 	a := &orderApplications{t: t, ctx: ctx, seeds: seeds}
 	a.acked, a.got = map[string][]string{}, map[string]map[string]int{}
 	a.done, a.errors = map[string]bool{}, map[string]int{}
 	for _, name := range orderConsumers {
 		a.got[name] = map[string]int{}
 	}
+	return a
+}
+
+func startOrderApplications(ctx context.Context, t *testing.T, seeds []string) *orderApplications {
+	a := newOrderApplications(ctx, t, seeds)
 	libs, servers := kafkaLibs(t), strings.Join(seeds, ",")
 	classes := compiled(t, libs)
 	a.inputs = append(a.inputs, a.start(libs.Program(ctx, classes, "Orders", servers)))

@@ -71,7 +71,7 @@ func (n *Node) openBroker() error {
 	n.addFeature(tiered)
 	n.addFeature(restorer.Open(n.host, n.storage.Store.Bucket, n.storage.Writer.Store,
 		restorer.Peers{Groups: n.groups, Shares: n.shareState.client, Schemas: n.registry.RestoreSchemas}))
-	n.addFeature(swap.Open(n.host, n.groups))
+	n.addFeature(swap.Open(n.host, n.groups, n.shareState.client))
 	n.addFeature(n.tables.Feature())
 	n.addFeature(q.Open())
 	n.mirrors.Dial, n.mirrors.Upload = n.DialFunc, n.storage.Writer.Store

@@ -4,6 +4,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"ottla/controller/image"
@@ -31,11 +32,12 @@ func (*groupCluster) HiddenName(id protocol.TopicID) string { return trash.Hidde
 
 // lastTrashed returns the newest topic in the trash that had a name, or zero.
 func lastTrashed(img *image.Image, name string) protocol.TopicID {
-	topics := img.TrashedAs(name)
-	if len(topics) == 0 {
-		return protocol.TopicID{}
+	for _, t := range slices.Backward(img.TrashedAs(name)) {
+		if !img.NeverNamed(t.ID) {
+			return t.ID
+		}
 	}
-	return topics[len(topics)-1].ID
+	return protocol.TopicID{}
 }
 
 // UsesTrash implements group.Topics.
@@ -50,6 +52,7 @@ func (g groupTopics) Restore(id protocol.TopicID) group.Restore {
 	r, swap := group.Restore{AwaitsPositions: img.AwaitsPositions(id)}, img.Swap(id)
 	if ms, hasOutcome := img.ReturnTime(id); ms != 0 {
 		r.Swapping = swap != nil && swap.Phase == topicrestore.Swapped
+		r.AwaitsPositions = r.AwaitsPositions || (r.Swapping && swap.Repartition != nil) // the name may yet go back
 		r.At, r.Swapped = time.UnixMilli(ms), hasOutcome || r.Swapping
 	}
 	return r

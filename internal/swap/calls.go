@@ -28,6 +28,13 @@ const (
 	opFetch  op = "fetch"  // returns the batches of one partition of Topic, From and To
 	opMerge  op = "merge"  // appends the batches of Sources to partitions of the restored topic
 	opRewind op = "rewind"
+
+	// The calls of a repartition.
+	opRead    op = "read"    // is opFetch with the age of each batch
+	opAppend  op = "append"  // has partitions of the copy pull their batches and append them
+	opPull    op = "pull"    // returns the driver's batches for partitions, because only a response may have any size
+	opReaders op = "readers" // returns the groups that consume the source
+	opPlace   op = "place"   // gives Group its Offsets in the copy, or without any initializes a share group's state
 )
 
 type request struct {
@@ -42,6 +49,11 @@ type request struct {
 	To         protocol.Offset  `json:"to,omitempty"`
 	Sources    []sourceEnds     `json:"sources,omitempty"`
 	Rewind     *group.Rewind    `json:"rewind,omitempty"`
+
+	Bytes   int                  `json:"bytes,omitempty"` // of a fetch; 0 is readBytes
+	Epoch   protocol.LeaderEpoch `json:"epoch,omitempty"` // opRead: in which the offsets below From were read
+	Group   []byte               `json:"group,omitempty"`
+	Offsets []protocol.Offset    `json:"offsets,omitempty"`
 }
 
 // sourceEnds is how far each partition of a source is to be copied.
@@ -56,6 +68,12 @@ type response struct {
 	Next       protocol.Offset  `json:"next,omitempty"` // where the next fetch goes on
 	More       bool             `json:"more,omitempty"` // the merge has stopped before the Ends
 	Shards     []int32          `json:"shards,omitempty"`
+
+	Ages    []protocol.Age       `json:"ages,omitempty"`   // opRead: of each batch. opPull: one for all
+	Epoch   protocol.LeaderEpoch `json:"epoch,omitempty"`  // opRead: of the leader
+	Lost    bool                 `json:"lost,omitempty"`   // opRead: the partition has lost offsets below From
+	Pulled  map[int32][]byte     `json:"pulled,omitempty"` // by partition
+	Readers []group.Reader       `json:"readers,omitempty"`
 }
 
 type partitionState struct {
@@ -104,6 +122,20 @@ func (s *service) answer(ctx context.Context, req request) (resp response, err e
 	case opRewind:
 		resp.Shards, err = s.groups.Rewind(ctx, *req.Rewind)
 		return resp, err
+	case opRead:
+		return s.read(ctx, req)
+	case opAppend:
+		return s.appendPulled(ctx, req, swap)
+	case opPull:
+		return s.pull(req)
+	case opReaders:
+		resp.Readers, resp.Shards, err = s.groups.Readers(ctx, swap.Name, swap.Sources[0].ID)
+		return resp, err
+	case opPlace:
+		if len(req.Offsets) == 0 {
+			return resp, s.groups.RestoreShareGroup(ctx, string(req.Group), req.Swap.Topic)
+		}
+		return resp, s.groups.Place(ctx, string(req.Group), swap.Name, req.Swap.Topic, req.Offsets)
 	}
 	return resp, fmt.Errorf("unknown call %q", req.Op)
 }

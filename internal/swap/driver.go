@@ -37,10 +37,12 @@ const (
 
 var errOpenTransaction = errors.New("it waits for an open transaction to end; see `ottla txn list`")
 
-// driver advances one swap. All that it must not forget is in the metadata or in the restored topic's log.
+// driver advances one swap. All that a restore must not forget is in the metadata or in the restored topic's log.
 type driver struct {
-	s  *service
-	id swapID
+	s           *service
+	id          swapID
+	stop        context.CancelFunc
+	repartition *repartition // nil for a restore
 
 	img  *image.Image
 	swap *topicrestore.Swap // in img
@@ -72,6 +74,9 @@ func (d *driver) run(ctx context.Context) {
 }
 
 func (d *driver) advance(ctx context.Context) error {
+	if d.repartition != nil {
+		return d.repartition.advance(ctx)
+	}
 	switch d.swap.Phase {
 	case topicrestore.Preparing:
 		return d.prepare(ctx)
@@ -92,7 +97,7 @@ func (d *driver) report(ctx context.Context, failure error) {
 	}
 	d.failingSince = time.Now() // the text may differ each time
 	step := topicrestore.Step{To: swap.Phase, Problem: failure.Error(), DrainUntilMs: swap.DrainUntilMs}
-	d.s.Logger.Warn("the restore of a topic does not advance; retrying", slog.String("topic", swap.Name),
+	d.s.Logger.Warn("the restore or repartition of a topic does not advance; retrying", slog.String("topic", swap.Name),
 		slog.Any("error", errors.Join(failure, d.step(ctx, step))))
 }
 
@@ -312,9 +317,15 @@ func (d *driver) finish(ctx context.Context) error {
 
 // rewindGroups returns nil once every shard of the group coordinator has done its part.
 func (d *driver) rewindGroups(ctx context.Context, rewind *group.Rewind) error {
+	_, err := d.callCoordinators(ctx, request{Op: opRewind, Rewind: rewind})
+	return err
+}
+
+// callCoordinators sends a request to the leaders of the offsets topic. It fails unless they cover all shards.
+func (d *driver) callCoordinators(ctx context.Context, req request) ([]response, error) {
 	offsets := d.img.Topic(group.Topic)
 	if offsets == nil {
-		return nil
+		return nil, nil
 	}
 	var leaders []protocol.BrokerID
 	for _, p := range offsets.Partitions {
@@ -322,15 +333,14 @@ func (d *driver) rewindGroups(ctx context.Context, rewind *group.Rewind) error {
 			leaders = append(leaders, p.Leader)
 		}
 	}
+	req.Swap, req.Phase = d.id, d.swap.Phase
 	responses, errs := make([]response, len(leaders)), make([]error, len(leaders))
-	async.Each(leaders, func(i int, id protocol.BrokerID) {
-		responses[i], errs[i] = d.s.call(ctx, id, request{Op: opRewind, Swap: d.id, Phase: d.swap.Phase, Rewind: rewind})
-	})
+	async.Each(leaders, func(i int, id protocol.BrokerID) { responses[i], errs[i] = d.s.call(ctx, id, req) })
 	for n := range offsets.Partitions {
 		covers := func(r response) bool { return slices.Contains(r.Shards, int32(n)) }
 		if !slices.ContainsFunc(responses, covers) {
-			return cmp.Or(cmp.Or(errs...), fmt.Errorf("partition %d of %s has no coordinator", n, group.Topic))
+			return nil, cmp.Or(cmp.Or(errs...), fmt.Errorf("partition %d of %s has no coordinator", n, group.Topic))
 		}
 	}
-	return nil
+	return responses, nil
 }

@@ -1,4 +1,5 @@
-// Package swap lets a topic from the trash take the place of a live one, while its clients go on. See DESIGN.md.
+// Package swap lets a topic from the trash, or a copy with other partitions, take the place of a live one while its
+// clients go on. See DESIGN.md.
 package swap
 
 import (
@@ -7,6 +8,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/group"
+	"ottla/group/share/state"
 	"ottla/internal/base/relay"
 	"ottla/internal/feature"
 	"ottla/internal/meta/finding"
@@ -19,6 +21,7 @@ import (
 type service struct {
 	*feature.Host
 	groups *group.Coordinator
+	shares *state.Client
 	calls  *relay.Relay
 
 	ctx     context.Context
@@ -26,7 +29,7 @@ type service struct {
 	running sync.WaitGroup
 
 	mu      sync.Mutex // guards the rest, and orders additions to running before cancel
-	drivers map[swapID]context.CancelFunc
+	drivers map[swapID]*driver
 	copiers map[swapID]*copier
 }
 
@@ -45,8 +48,8 @@ func (id swapID) state(img *image.Image) *topicrestore.Swap {
 }
 
 // Open returns a broker's part in the swaps of topics.
-func Open(h *feature.Host, groups *group.Coordinator) feature.Feature {
-	s := &service{Host: h, groups: groups, drivers: map[swapID]context.CancelFunc{}, copiers: map[swapID]*copier{}}
+func Open(h *feature.Host, groups *group.Coordinator, shares *state.Client) feature.Feature {
+	s := &service{Host: h, groups: groups, shares: shares, drivers: map[swapID]*driver{}, copiers: map[swapID]*copier{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.calls = h.OpenRelay("swap", relay.Options{Key: peer.KeySwap, Handle: s.serve})
 	return feature.Feature{Follow: s.follow, Findings: s.findings, Stop: feature.Closing(s.stop)}
@@ -59,7 +62,17 @@ func (s *service) stop() {
 	s.running.Wait()
 }
 
-// follow runs a driver for each swap while this is the first broker in service.
+// driverOf returns the broker that is to drive a swap. A repartition stays with the one that has begun its copy.
+func driverOf(img *image.Image, swap *topicrestore.Swap) protocol.BrokerID {
+	if r := swap.Repartition; r != nil && r.Run != "" {
+		if b := img.Broker(r.Driver); b != nil && !b.Fenced {
+			return r.Driver
+		}
+	}
+	return img.FirstUnfenced()
+}
+
+// follow runs a driver for each swap that this broker is to drive.
 func (s *service) follow(img *image.Image, _ *image.Delta) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,19 +81,25 @@ func (s *service) follow(img *image.Image, _ *image.Delta) {
 			delete(s.copiers, id)
 		}
 	}
-	for id, cancel := range s.drivers {
-		if id.state(img) == nil || img.FirstUnfenced() != s.ID {
-			cancel()
+	for id, d := range s.drivers {
+		if swap := id.state(img); swap == nil || driverOf(img, swap) != s.ID {
+			d.stop()
 			delete(s.drivers, id)
 		}
 	}
 	for _, t := range img.SwappingTopics() {
-		id := swapID{t.ID, img.Swap(t.ID).Since}
-		if s.drivers[id] == nil && img.FirstUnfenced() == s.ID && s.ctx.Err() == nil {
-			ctx, cancel := context.WithCancel(s.ctx)
-			s.drivers[id] = cancel
-			s.running.Go(func() { (&driver{s: s, id: id}).run(ctx) })
+		swap := img.Swap(t.ID)
+		id := swapID{t.ID, swap.Since}
+		if s.drivers[id] != nil || driverOf(img, swap) != s.ID || s.ctx.Err() != nil {
+			continue
 		}
+		ctx, cancel := context.WithCancel(s.ctx)
+		d := &driver{s: s, id: id, stop: cancel}
+		if swap.Repartition != nil {
+			d.repartition = newRepartition(d)
+		}
+		s.drivers[id] = d
+		s.running.Go(func() { d.run(ctx) })
 	}
 }
 
@@ -99,7 +118,12 @@ func (s *service) findings(_ context.Context, forAll bool, mayDescribe feature.D
 			}
 		}
 		fact := "a restored topic is taking the place of " + name
-		if swap.Phase == topicrestore.Swapped {
+		switch r := swap.Repartition; {
+		case r != nil && r.Ready && r.Finish == nil:
+			fact = "the repartition of topic " + name + " waits for an operator to stop the producers and finish it"
+		case r != nil:
+			fact = "topic " + name + " is being repartitioned"
+		case swap.Phase == topicrestore.Swapped:
 			fact = "topic " + name + " serves no client until its restore has finished"
 		}
 		if problem != "" {

@@ -49,7 +49,7 @@ func (s *service) check(req request, swap *topicrestore.Swap) error {
 }
 
 func (s *service) errNoSpace() error {
-	return fmt.Errorf("the merge waits for free disk space on broker %d, because it leaves up to five times "+
+	return fmt.Errorf("the copy waits for free disk space on broker %d, because it leaves up to five times "+
 		"ottla.disk.free.min.bytes free", s.ID)
 }
 
@@ -64,6 +64,7 @@ func (s *service) fetch(ctx context.Context, req request) (resp response, _ erro
 		return resp, err
 	}
 	resp.Next = req.To
+	limit := cmp.Or(req.Bytes, readBytes)
 	var filterErr error
 	err = leader.Scan(ctx, max(req.From, at.LogStart), req.To, func(h batch.Header, whole []byte, visible bool) bool {
 		start := len(resp.Batches)
@@ -80,10 +81,10 @@ func (s *service) fetch(ctx context.Context, req request) (resp response, _ erro
 		if filterErr == nil && h.Attributes.Transactional() {
 			batch.ClearTransactional(resp.Batches[start:])
 		}
-		if len(resp.Batches) >= readBytes {
+		if len(resp.Batches) >= limit {
 			resp.Next = h.NextOffset()
 		}
-		return filterErr == nil && len(resp.Batches) < readBytes
+		return filterErr == nil && len(resp.Batches) < limit
 	})
 	return resp, cmp.Or(err, filterErr)
 }
@@ -98,4 +99,36 @@ func appendFrom(dst, whole []byte, from protocol.Offset) ([]byte, error) {
 		return batch.Keep
 	})
 	return dst, err
+}
+
+// read answers opRead.
+func (s *service) read(ctx context.Context, req request) (response, error) {
+	leader, err := s.Replicas.Reader(req.Topic, req.Partitions[0])
+	if err != nil {
+		return response{}, err
+	}
+	resp, err := s.fetch(ctx, req)
+	if err != nil {
+		return resp, err
+	}
+	at, err := leader.Offsets() // fails if the fetch has met another leadership
+	if err != nil {
+		return resp, err
+	}
+	resp.Epoch = at.Epoch
+	if req.Epoch != at.Epoch && req.From > at.LogStart {
+		_, end, err := leader.EpochEnd(req.Epoch)
+		if err != nil {
+			return resp, err
+		}
+		resp.Lost = end != protocol.NoOffset && end < req.From
+	}
+	var h batch.Header
+	for rest := resp.Batches; len(rest) > 0; rest = rest[h.Size():] {
+		if err := batch.ParseHeader(rest, &h); err != nil {
+			return resp, err
+		}
+		resp.Ages = append(resp.Ages, leader.Age(h.BaseOffset, h.NextOffset()))
+	}
+	return resp, nil
 }

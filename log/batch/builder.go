@@ -44,12 +44,25 @@ func (b *Builder) Size() int { return HeaderSize + len(b.records) }
 
 // Add appends a record. A nil key or value is null. It copies what it is given; a batch holds less than 2 GiB.
 func (b *Builder) Add(timestamp int64, key, value []byte, headers ...RecordHeader) {
+	b.records = appendRecord(b.records, b.noteTime(timestamp), b.count, key, value, headers)
+	b.count++
+}
+
+// AddRecord is Add for a record of another batch. Its offset is ignored.
+func (b *Builder) AddRecord(r *Record) {
+	delta := b.noteTime(r.Timestamp)
+	b.records = appendRecordStart(b.records, delta, b.count, r.Key, r.Value, int(r.Headers.count), len(r.Headers.raw))
+	b.records = append(b.records, r.Headers.raw...)
+	b.count++
+}
+
+// noteTime takes the timestamp of the next record, and returns its delta.
+func (b *Builder) noteTime(timestamp int64) int64 {
 	if b.count == 0 {
 		b.baseTimestamp, b.maxTimestamp = timestamp, timestamp
 	}
 	b.maxTimestamp = max(b.maxTimestamp, timestamp)
-	b.records = appendRecord(b.records, timestamp-b.baseTimestamp, b.count, key, value, headers)
-	b.count++
+	return timestamp - b.baseTimestamp
 }
 
 // Build appends the batch to dst. Without records the batch is empty in the way that compaction leaves one: its offset range is one offset that no record has.

@@ -165,23 +165,32 @@ func invalidRecord(field string, left int) error {
 
 // appendRecord is the inverse of parseRecord.
 func appendRecord(dst []byte, timestampDelta int64, offsetDelta int32, key, value []byte, headers []RecordHeader) []byte {
-	size := 1 + varintSize(timestampDelta) + varintSize(int64(offsetDelta)) + sizedSize(key) + sizedSize(value) + varintSize(int64(len(headers)))
+	size := 0
 	for i := range headers {
 		size += varintSize(int64(len(headers[i].Key))) + len(headers[i].Key) + sizedSize(headers[i].Value)
 	}
-	dst = binary.AppendVarint(dst, int64(size))
-	dst = append(dst, 0)
-	dst = binary.AppendVarint(dst, timestampDelta)
-	dst = binary.AppendVarint(dst, int64(offsetDelta))
-	dst = appendSized(dst, key)
-	dst = appendSized(dst, value)
-	dst = binary.AppendVarint(dst, int64(len(headers)))
+	dst = appendRecordStart(dst, timestampDelta, offsetDelta, key, value, len(headers), size)
 	for i := range headers {
 		dst = binary.AppendVarint(dst, int64(len(headers[i].Key)))
 		dst = append(dst, headers[i].Key...)
 		dst = appendSized(dst, headers[i].Value)
 	}
 	return dst
+}
+
+// appendRecordStart appends a record up to its headers, which take headerBytes.
+func appendRecordStart(
+	dst []byte, timestampDelta int64, offsetDelta int32, key, value []byte, headers, headerBytes int,
+) []byte {
+	size := 1 + varintSize(timestampDelta) + varintSize(int64(offsetDelta)) + sizedSize(key) + sizedSize(value) +
+		varintSize(int64(headers)) + headerBytes
+	dst = binary.AppendVarint(dst, int64(size))
+	dst = append(dst, 0)
+	dst = binary.AppendVarint(dst, timestampDelta)
+	dst = binary.AppendVarint(dst, int64(offsetDelta))
+	dst = appendSized(dst, key)
+	dst = appendSized(dst, value)
+	return binary.AppendVarint(dst, int64(headers))
 }
 
 func appendSized(dst, v []byte) []byte {

@@ -30,6 +30,9 @@ import (
 	"ottla/protocol"
 )
 
+var errRepartitioning = protocol.Errorf(kerr.PolicyViolation, "The topic is being repartitioned, and its copy would "+
+	"bring the records back. Finish or cancel that first.")
+
 func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	type in = kmsg.DeleteRecordsRequestTopicPartition
 	type out = kmsg.DeleteRecordsResponseTopicPartition
@@ -57,6 +60,8 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 			return o, ingest.DeletedMeanwhile(err)
 		case img.IsInternal(t.Name):
 			return o, kerr.InvalidTopicException
+		case img.InRepartition(t):
+			return o, errRepartitioning
 		case p.Offset < -1:
 			return o, kerr.OffsetOutOfRange
 		}
@@ -110,7 +115,8 @@ func (r *request) failDeletion(answer *kmsg.DeleteRecordsResponseTopicPartition,
 	answer.ErrorCode, answer.LowWatermark = r.code(err), -1
 	// Without a store or a mirror only the cleanup.policy refuses, so the code means what it does in Kafka.
 	img := r.Controller.Image()
-	if errors.Is(err, kerr.PolicyViolation) && (img.StorageID() != "" || len(img.Mirrors()) > 0) {
+	hasOtherCauses := img.StorageID() != "" || len(img.Mirrors()) > 0 || err == errRepartitioning
+	if errors.Is(err, kerr.PolicyViolation) && hasOtherCauses {
 		answer.UnknownTags.Set(protocol.DeleteRefusalTag, []byte(*protocol.ErrorMessage(err)))
 	}
 }

@@ -71,7 +71,39 @@ func askTrash(c *privateCall, req trash.Request) (any, error) {
 	return c.changeTrash(req)
 }
 
-// changeTrash answers a Restore or a Purge. Each topic gets its own audit record.
+// admitRepartition authorizes a repartition, and returns the words for the audit log.
+func (r *request) admitRepartition(req *trash.Request) (change string, _ error) {
+	if protocol.ValidateTopicName(req.As) != nil {
+		return "", unknownTopic(req.As)
+	}
+	switch asked := req.Repartition; {
+	case asked.Cancel:
+		change = "cancel the repartition of topic " + req.As
+	case asked.Finish != nil:
+		change = "finish the repartition of topic " + req.As
+	default:
+		change = fmt.Sprintf("repartition topic %s to %d partitions", req.As, asked.Partitions)
+	}
+	req.Further = nil
+	for _, op := range []protocol.Operation{protocol.OpRead, protocol.OpCreate, protocol.OpDelete} {
+		if err := r.requireForTrash(req.Action, op, req.As, "Read, Create and Delete on it"); err != nil {
+			return change, err
+		}
+	}
+	return change, nil
+}
+
+// requireForTrash checks a right on a topic name. The same right on the cluster counts too, except for Read.
+func (r *request) requireForTrash(action trash.Action, op protocol.Operation, topic, need string) error {
+	caller, on := r.requesterOf(r.call), protocol.Resource{Type: protocol.ResourceTopic, Name: topic}
+	if caller.permits(op, on) || (op != protocol.OpRead && caller.permits(op, protocol.Cluster)) {
+		return nil
+	}
+	r.auditDenial(r.call, op, on)
+	return protocol.Errorf(kerr.TopicAuthorizationFailed, "To %s a topic, you need %s.", action, need)
+}
+
+// changeTrash answers a Restore, a Purge or a Repartition. Each topic gets its own audit record.
 func (c *privateCall) changeTrash(req trash.Request) (any, error) {
 	img := c.Controller.Image().WithTrash()
 	change, err := c.admitTrashChange(img, &req)
@@ -114,7 +146,7 @@ func (r *request) listTrash(img *image.Image, name string, stale bool) trash.Ans
 			answer.Topics = append(answer.Topics, trash.Entry{
 				ID: t.ID, Name: was.Name, Partitions: len(t.Partitions), DeletedMs: was.DeletedMs,
 				ExpiresMs: was.DeletedMs + min(answer.KeepMs, math.MaxInt64-was.DeletedMs), Held: n < held,
-				Restoring: slices.Contains(inSwap, t.ID),
+				Restoring: slices.Contains(inSwap, t.ID), Repartitioned: img.InRepartition(t) || img.Return(t.ID).Repartitioned,
 			})
 		}
 	}
@@ -129,13 +161,31 @@ func (r *request) swapStatus(img *image.Image, req trash.Request) (answer trash.
 	case !r.mayDescribe(protocol.ResourceTopic, req.As):
 		return answer, kerr.TopicAuthorizationFailed
 	case swapping != nil && (swapping == t || req.ID.IsZero()):
-		return trash.Answer{Swaps: true, Problem: swap.Problem, Topics: []trash.Entry{{ID: swapping.ID}}}, nil
+		r.hideGroups(swap.Repartition)
+		return trash.Answer{
+			Swaps: true, Problem: swap.Problem, Topics: []trash.Entry{{ID: swapping.ID}}, Repartition: swap.Repartition,
+		}, nil
 	case t == nil && !req.ID.IsZero():
 		answer.Outcome = &topicrestore.Outcome{Cancelled: "The topic was deleted or purged meanwhile."}
+		if live := img.Topic(req.As); live != nil && req.Repartition.Partitions > 0 { // the source has the reason
+			answer.Outcome = cmp.Or(img.Return(live.ID).Outcome, answer.Outcome)
+		}
 	case t != nil && (t.Name == req.As || t.Trashed != nil):
 		answer.Outcome = img.Return(t.ID).Outcome
 	}
 	return answer, nil
+}
+
+// hideGroups replaces the names of the groups that the caller may not describe.
+func (r *request) hideGroups(state *topicrestore.Repartition) {
+	if state == nil || state.Refusal == nil {
+		return
+	}
+	for n, group := range state.Refusal.Behind {
+		if !r.mayDescribe(protocol.ResourceGroup, group) {
+			state.Refusal.Behind[n] = "(hidden)"
+		}
+	}
 }
 
 // mayDisplace reports whether the caller may take the records of the live topic of a name, and end it. A merge also
@@ -166,16 +216,13 @@ func (r *request) nameGrantsAccess(img *image.Image, t *image.Trashed) bool {
 
 // admitTrashChange authorizes a restore or a purge, fills in the new name, and returns the words for the audit log.
 func (r *request) admitTrashChange(img *image.Image, req *trash.Request) (change string, err error) {
-	caller, t := r.requesterOf(r.call), img.TopicByID(req.ID)
+	t := img.TopicByID(req.ID)
 	require := func(op protocol.Operation, topic, need string) error {
-		on := protocol.Resource{Type: protocol.ResourceTopic, Name: topic}
-		if caller.permits(op, on) || (op != protocol.OpRead && caller.permits(op, protocol.Cluster)) {
-			return nil
-		}
-		r.auditDenial(r.call, op, on)
-		return protocol.Errorf(kerr.TopicAuthorizationFailed, "To %s a topic, you need %s.", req.Action, need)
+		return r.requireForTrash(req.Action, op, topic, need)
 	}
 	switch {
+	case req.Action == trash.Repartition:
+		return r.admitRepartition(req)
 	case req.Action != trash.Restore && req.Action != trash.Purge:
 		return "", protocol.Errorf(kerr.InvalidRequest, "The trash has no action %.40q.", req.Action)
 	case t == nil || t.Trashed == nil:

@@ -3,6 +3,7 @@ package state
 // This file gives a topic from the backup the progress that the groups had made in the original.
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -75,4 +76,16 @@ func (p partition) restore(op *operation, now time.Time) []runtime.Record {
 	v.writtenIn = protocol.NoLeaderEpoch
 	u := update{snapshotEpoch: p.snapshotEpoch, leaderEpoch: protocol.NoLeaderEpoch, Update: op.Update}
 	return []runtime.Record{v.record(op.key), u.record(op.key)}
+}
+
+// Place starts an initialized share partition at an offset. Like Restore, it changes nothing once a leader has read it.
+func (c *Client) Place(ctx context.Context, keys []Key, starts []protocol.Offset) (err error) {
+	ops := operations(opRestore, keys)
+	for n := range ops {
+		ops[n].StartOffset = starts[n]
+	}
+	for _, res := range c.doAll(ctx, ops) {
+		err = cmp.Or(err, res.err)
+	}
+	return err
 }

@@ -22,6 +22,7 @@ import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThr
  * Clients with default settings that use the topic "orders" until they are killed. Arguments: bootstrap servers, and a
  * state directory to run only a Streams application, which copies the topic to "shipped". The program prints
  * "ack CLIENT VALUE", "got CLIENT VALUE" and "error CLIENT CAUSE". A line on standard input stops the producers.
+ * With the variable ONLY_CONSUME there are none.
  */
 public final class Orders {
     private static final String TOPIC = "orders";
@@ -34,8 +35,10 @@ public final class Orders {
             stream(args[1]);
             return;
         }
-        start("java", Orders::produce);
-        start("java-transactions", Orders::produceInTransactions);
+        if (System.getenv("ONLY_CONSUME") == null) {
+            start("java", Orders::produce);
+            start("java-transactions", Orders::produceInTransactions);
+        }
         start("java-classic", () -> consume("classic"));
         start("java-consumer", () -> consume("consumer"));
         start("queue", Orders::work);

@@ -1,6 +1,7 @@
 """librdkafka's counterpart of Orders.java, with the same output. The argument is the bootstrap servers."""
 
 import itertools
+import os
 import sys
 import threading
 import time
@@ -55,8 +56,9 @@ def consume(protocol: str) -> None:
             say("got", name, text(message))
 
 
-threading.Thread(target=produce, args=("librdkafka", False)).start()
-threading.Thread(target=produce, args=("librdkafka-idempotent", True)).start()
+if "ONLY_CONSUME" not in os.environ:
+    threading.Thread(target=produce, args=("librdkafka", False)).start()
+    threading.Thread(target=produce, args=("librdkafka-idempotent", True)).start()
 threading.Thread(target=consume, args=("classic",)).start()
 threading.Thread(target=consume, args=("consumer",)).start()
 sys.stdin.readline()

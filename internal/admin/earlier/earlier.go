@@ -36,7 +36,9 @@ func Notes(ctx context.Context, cl *kgo.Client, names ...string) map[string]stri
 	}
 	deleted := map[string]time.Time{}
 	for _, e := range trashed.Topics { // the newest comes last
-		deleted[e.Name] = time.UnixMilli(e.DeletedMs)
+		if !e.Repartitioned {
+			deleted[e.Name] = time.UnixMilli(e.DeletedMs)
+		}
 	}
 	notes, unknown := map[string]string{}, unknownNames(ctx, cl, names)
 	for _, name := range names {

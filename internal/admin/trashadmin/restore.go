@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/base/async"
+	"ottla/internal/base/nullable"
 	"ottla/internal/base/phrase"
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/topicrestore"
@@ -63,29 +64,43 @@ func RunningSwap(ctx context.Context, cl *kgo.Client, name string) (protocol.Top
 func AwaitSwap(
 	ctx context.Context, cl *kgo.Client, id protocol.TopicID, name string, show func(problem string),
 ) (topicrestore.Outcome, error) {
-	backoff := retry.Backoff{First: 50 * time.Millisecond, Max: 500 * time.Millisecond}
+	answer, err := followSwap(ctx, cl, "restore", trash.Request{ID: id, As: name}, func(status trash.Answer) bool {
+		show(status.Problem)
+		return true
+	})
+	return nullable.Or(answer.Outcome, topicrestore.Outcome{}), err
+}
+
+// followSwap asks for a swap's status until it has ended, or goOn returns false. goOn gets an outage as a Problem.
+func followSwap(
+	ctx context.Context, cl *kgo.Client, what string, req trash.Request, goOn func(trash.Answer) bool,
+) (trash.Answer, error) {
+	req.Action = trash.Status
+	backoff := retry.Backoff{First: 50 * time.Millisecond, Max: 200 * time.Millisecond}
 	for backoff.Wait(ctx) {
-		answer, err := call.Send(ctx, cl, trash.Request{Action: trash.Status, ID: id, As: name})
+		answer, err := call.Send(ctx, cl, req)
 		switch {
 		case ctx.Err() != nil:
 		case errors.Is(err, kerr.TopicAuthorizationFailed):
-			return topicrestore.Outcome{}, err
+			return answer, err
 		case err != nil:
-			show(admin.Plain(err).Error())
+			goOn(trash.Answer{Problem: admin.Plain(err).Error()})
 		case answer.Stale:
-			show(errStale.Text)
+			goOn(trash.Answer{Problem: errStale.Text})
 		case answer.Swaps:
-			show(answer.Problem)
+			if !goOn(answer) {
+				return answer, nil
+			}
 		case answer.Outcome == nil:
-			return topicrestore.Outcome{}, errors.New("the restore is no longer running; repeat the command")
+			return answer, fmt.Errorf("the %s is no longer running; repeat the command", what)
 		case answer.Outcome.Cancelled != "":
-			return *answer.Outcome, fmt.Errorf("the restore was cancelled: %s", answer.Outcome.Cancelled)
+			return answer, fmt.Errorf("the %s was cancelled: %s", what, answer.Outcome.Cancelled)
 		default:
-			awaitBrokers(ctx, cl, id)
-			return *answer.Outcome, nil
+			awaitBrokers(ctx, cl, req.ID)
+			return answer, nil
 		}
 	}
-	return topicrestore.Outcome{}, ctx.Err()
+	return trash.Answer{}, ctx.Err()
 }
 
 // awaitBrokers gives the brokers time to rename a restored topic's directories, so that the user's next command finds

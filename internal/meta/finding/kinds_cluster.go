@@ -187,11 +187,12 @@ var (
 		Advice: "The brokers go on by themselves. Repeating the command waits for them, and Ctrl-C then says how to cancel",
 		Ends:   "the restore has finished"})
 	TopicSwapping = upkeep.add("topic_swapping", Row{Severity: Warning,
-		Meaning: "A restored topic is [taking a live one's place](../operate/undo.md#when-the-name-is-taken). It is a " +
+		Meaning: "A restored topic is [taking a live one's place](../operate/undo.md#when-the-name-is-taken), or a " +
+			"topic is being [repartitioned](../use/incidents.md#change-the-number-of-partitions). It is a " +
 			"problem if the name serves no client, and the restore does not advance.",
-		Advice: "The brokers go on by themselves. If a topic has the name, deleting it cancels the restore, and " +
-			"leaves both in the trash",
-		Ends: "the restore has finished"})
+		Advice: "`ottla topic repartition` ends a repartition with --finish or --cancel. A restore goes on by itself; " +
+			"if a topic has the name, deleting it cancels the restore and leaves both in the trash",
+		Ends: "the restore or the repartition has ended"})
 	PossibleDouble = upkeep.add("possible_double", Row{Severity: Notice, Passes: true,
 		Meaning: "A restored topic has stored a batch that [may be a producer's retry](../operate/undo.md#retries).",
 		Advice:  "If that matters, compare them with the earlier records. Broker {node} logs each as a possible double",

@@ -27,6 +27,9 @@ func trashEffect(req trash.Request) Effect {
 	if req.Action == trash.List || req.Action == trash.Status || req.Action == trash.Foresee {
 		return Effect{}
 	}
+	if req.Action == trash.Repartition {
+		return Effect{Change: fmt.Sprintf("repartition topic %.249q", req.As), NeedsQuorum: true}
+	}
 	return Effect{Change: fmt.Sprintf("%s topic with id %s", req.Action, req.ID), NeedsQuorum: true}
 }
 

@@ -46,6 +46,8 @@ type Swap struct {
 	// HoldUntilMs is until when the sources take no records.
 	HoldUntilMs int64  `json:"hold_until_ms,omitempty"`
 	Problem     string `json:"problem,omitempty"` // why the swap does not advance
+
+	Repartition *Repartition `json:"repartition,omitempty"`
 }
 
 // Source is a topic that has had the name after the restored one.
@@ -68,6 +70,8 @@ type Return struct {
 	// Unmerged are the sources of a cancelled merge. They count as later topics, also if they were deleted earlier.
 	Unmerged []protocol.TopicID `json:"unmerged,omitempty"`
 	Outcome  *Outcome           `json:"outcome,omitempty"` // of the last swap
+	// Repartitioned says that the topic has gone to the trash because a copy with other partitions took its name.
+	Repartitioned bool `json:"repartitioned,omitempty"`
 }
 
 // Outcome is how a Swap has ended.
@@ -99,4 +103,6 @@ type Step struct {
 	Epochs  []protocol.LeaderEpoch `json:"epochs,omitempty"`
 	Records int64                  `json:"records,omitempty"`
 	Keyless int64                  `json:"keyless,omitempty"`
+
+	Repartition *RepartitionStep `json:"repartition,omitempty"`
 }

@@ -32,6 +32,8 @@ const (
 	Purge   Action = "purge"   // needs the right to delete the old name
 	Status  Action = "status"  // tells how far a Restore is that Swaps; needs Describe on the new name
 	Foresee Action = "foresee" // tells the Risks that one broker sees; needs Describe on the names
+	// Repartition replaces the live topic As with a copy, which is filled in the trash. It needs Read, Create and Delete.
+	Repartition Action = "repartition"
 )
 
 // MaxPurges bounds the topics that one decision purges.
@@ -56,6 +58,7 @@ type Request struct {
 
 	// Displacing a live topic needs Read and Delete on it.
 	topicrestore.Displacement
+	Repartition topicrestore.RepartitionRequest `json:"repartition,omitzero"`
 }
 
 // Answer is the outcome of a Request.
@@ -65,7 +68,7 @@ type Answer struct {
 	Stale    bool     `json:"stale,omitempty"`    // List: the quorum has not answered, so Topics may be outdated
 	Warnings []string `json:"warnings,omitempty"` // Restore: sentences that the user must see
 	Further  int      `json:"further,omitempty"`  // Purge: how many of the request's Further were purged
-	// Live is the topic that has the name As, or zero (List).
+	// Live is the topic that has the name As, or zero (List), or had it when its copy began (Repartition).
 	Live protocol.TopicID `json:"live"`
 	// Risks says for each name why its topic would not stay in the trash (Foresee).
 	Risks map[string]string `json:"risks,omitempty"`
@@ -75,6 +78,8 @@ type Answer struct {
 	Swaps   bool                  `json:"swaps,omitempty"`
 	Problem string                `json:"problem,omitempty"` // Status: why that does not advance
 	Outcome *topicrestore.Outcome `json:"outcome,omitempty"` // Status: set once it has ended
+	// Repartition is the state of a swap that is one (Status).
+	Repartition *topicrestore.Repartition `json:"repartition,omitempty"`
 }
 
 // Expiry counts offsets in the partitions of a deleted topic that one broker leads.
@@ -95,6 +100,8 @@ type Entry struct {
 	Held bool `json:"held,omitempty"`
 	// Restoring says that the topic is on its way to a live one's place, or is being merged into one that is.
 	Restoring bool `json:"restoring,omitempty"`
+	// Repartitioned says that the topic is the copy of a repartition, or the topic that one has replaced.
+	Repartitioned bool `json:"repartitioned,omitempty"`
 }
 
 // The prefix has no '.' or '_', so a hidden name collides with no other name.

@@ -43,10 +43,13 @@ func (r *round) isBehind(p protocol.TopicIDPartition) bool { return !r.behind[p]
 func (r *round) leaveMergesBehind() {
 	for _, t := range r.image.SwappingTopics() {
 		swap := r.image.Swap(t.ID)
-		if !swap.Merge || r.passOf(protocol.TopicIDPartition{ID: t.ID}) == "" {
+		if (!swap.Merge && swap.Repartition == nil) || r.passOf(protocol.TopicIDPartition{ID: t.ID}) == "" {
 			continue
 		}
 		why := fmt.Errorf("the restore of topic %s has not merged the last records yet", t.Name)
+		if swap.Repartition != nil {
+			why = fmt.Errorf("the repartition of topic %s has not given the groups their offsets yet", t.Name)
+		}
 		for n := range int32(len(t.Partitions)) {
 			r.leaveBehind(why, protocol.TopicIDPartition{ID: t.ID, Partition: n})
 		}

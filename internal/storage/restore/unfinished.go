@@ -25,6 +25,11 @@ func (p *plan) cancelSwaps(context.Context) error {
 		}
 		p.edit(p.image.ReturnRecords(t.ID, back)...)
 		switch {
+		case swap.Repartition != nil && swap.Phase < topicrestore.Swapped:
+			p.warn("topic %s was being repartitioned, and keeps its partitions", swap.Name)
+			p.deleteTopic(t.ID)
+		case swap.Repartition != nil:
+			p.warn("topic %s had just been repartitioned, and its groups may have no offsets in it", swap.Name)
 		case swap.Phase < topicrestore.Swapped:
 			p.warn("a restore had not yet brought the earlier topic %s back. Repeat its `ottla topic restore` on the "+
 				"new cluster", swap.Name)
