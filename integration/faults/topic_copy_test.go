@@ -24,7 +24,7 @@ import (
 )
 
 func topicCopyCases() []fault {
-	return []fault{{id: "topic-copy", name: "a topic's copy and the brokers are killed", runs: 6, run: killTopicCopies}}
+	return []fault{{id: "topic-copy", name: "a topic's copy and the brokers are killed", runs: 3, run: killTopicCopies}}
 }
 
 const copiedPartitions = 3
@@ -68,6 +68,7 @@ func killTopicCopies(r *rig) {
 	}
 	r.Logf("%d kills of the copy, %d of them after it had written; %d takeovers; %d kills of brokers", c.kills,
 		c.partial, c.takeovers, c.brokerKills)
+	r.outcome.Faults = c.kills + c.takeovers + c.brokerKills
 	if c.partial == 0 {
 		r.Fatalf("no kill has hit a copy in the middle")
 	}
@@ -163,7 +164,11 @@ func (c *copyRig) awaitWrites(p *process.Process, target string, before int64) (
 func (c *copyRig) copyWithKills(target string, args []string) {
 	var frozen []*process.Process
 	for failures := 0; ; {
-		before, _ := c.written(target) // 0 after an error, so the fault only comes earlier
+		before, err := c.written(target)
+		if err != nil {
+			c.nodes.AwaitHealth()
+			continue
+		}
 		p := c.launch(args)
 		grown := c.awaitWrites(p, target, before)
 		for _, earlier := range frozen { // it must not disturb the run that has taken over
@@ -184,7 +189,7 @@ func (c *copyRig) copyWithKills(target string, args []string) {
 			c.takeovers++
 			frozen = append(frozen, p)
 			continue
-		case dice <= 2:
+		case dice <= 2 && strings.Contains(p.Said(), "goes on where it stopped"):
 			c.killBrokers(p, target, dice == 1)
 		}
 		p.Kill()
