@@ -11,6 +11,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/base/phrase"
 	"ottla/log/batch"
+	"ottla/protocol"
 )
 
 const (
@@ -103,7 +104,9 @@ func (k *packer) addWhole(partition int32, h *batch.Header, b []byte) error {
 	if err := k.seal(partition); err != nil {
 		return err
 	}
-	batch.ClearTransactional(b)
+	if h.Attributes.Transactional() {
+		batch.ClearTransactional(b)
+	}
 	batch.Place(b, 0, -1)
 	k.append(partition, b, int(h.Count), place{partition, int64(h.NextOffset())})
 	return nil
@@ -220,6 +223,12 @@ func (k *packer) seal(target int32) error {
 	open := k.open[target]
 	if open == nil {
 		return nil
+	}
+	// With the right producer, the writer need not compute the checksum again.
+	open.ProducerID, open.BaseSequence = protocol.ProducerID(k.Producer), 0
+	open.ProducerEpoch = protocol.ProducerEpoch(k.Epoch)
+	if l := k.Lanes[target]; l != nil {
+		open.ProducerEpoch += protocol.ProducerEpoch(len(l.Ends))
 	}
 	b, count := open.Build(nil), open.Count()
 	open.Reset()

@@ -209,7 +209,10 @@ func (c *copier) begin(ctx context.Context) (*progress, error) {
 				"records, so %w", c.To, ErrNotEmpty)
 		}
 	}
-	p := &progress{Source: c.from.id, Began: time.Now(), Producer: -1}
+	p := &progress{Source: c.from.id, Began: time.Now()}
+	if err := c.newProducer(ctx, p); err != nil {
+		return nil, err
+	}
 	if c.Partitioner != "" || sources != targets {
 		p.Spread = targets
 	}

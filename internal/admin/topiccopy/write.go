@@ -62,17 +62,21 @@ func (c *copier) writeAll(ctx context.Context, last *progress, rounds <-chan *ro
 	return c.save(ctx, new(last.settled()))
 }
 
+func (c *copier) newProducer(ctx context.Context, p *progress) error {
+	resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, c.Target)
+	if err != nil {
+		return unanswered("get a producer id", err)
+	}
+	p.Producer, p.Epoch = resp.ProducerID, 0
+	return admin.ToWrite.Topic(c.To).CannotCode("produce to topic", resp.ErrorCode, nil)
+}
+
 // write stores a round, and then sends its batches.
 func (c *copier) write(ctx context.Context, p *progress) error {
-	if p.Producer < 0 || p.Epoch > lastEpoch {
-		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, c.Target)
-		if err != nil {
-			return unanswered("get a producer id", err)
+	if p.Epoch > lastEpoch {
+		if err := c.newProducer(ctx, p); err != nil {
+			return err
 		}
-		if resp.ErrorCode != 0 {
-			return admin.ToWrite.Topic(c.To).CannotCode("produce to topic", resp.ErrorCode, nil)
-		}
-		p.Producer, p.Epoch = resp.ProducerID, 0
 	}
 	ends, err := c.to.offsets(ctx, c.to.admin.ListEndOffsets)
 	if err != nil {
@@ -122,10 +126,14 @@ func inParallel[T any](entries map[int32]T, do func(int32, T) error) error {
 
 // stamp makes a batch the first one of a producer's epoch.
 func stamp(b []byte, producer int64, epoch int16) {
-	const epochAt, sequenceAt = 51, 53
-	binary.BigEndian.PutUint16(b[epochAt:], uint16(epoch))
-	binary.BigEndian.PutUint32(b[sequenceAt:], 0)
-	batch.SetProducerID(b, protocol.ProducerID(producer)) // and the checksum
+	const producerAt = 43 // in the header, before the epoch and the first sequence
+	var fields [14]byte
+	binary.BigEndian.PutUint64(fields[:], uint64(producer))
+	binary.BigEndian.PutUint16(fields[8:], uint16(epoch))
+	if [14]byte(b[producerAt:]) != fields {
+		copy(b[producerAt:], fields[:])
+		batch.SetProducerID(b, protocol.ProducerID(producer)) // for the checksum
+	}
 }
 
 func (c *copier) produce(ctx context.Context, partition int32, b []byte, end place) error {
