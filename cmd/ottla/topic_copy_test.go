@@ -216,7 +216,8 @@ func TestAKilledCopyRepeatsNothing(t *testing.T) {
 		got := byKey(spec.To)
 		for key := range want {
 			if kills < 4 || !slices.Equal(got[key], want[key]) {
-				t.Fatalf("after %d kills, %s has %d records with %s, want %d", kills, spec.To, len(got[key]), key, len(want[key]))
+				t.Fatalf("after %d kills, %s has %d records with %s, want %d", kills, spec.To, len(got[key]), key,
+					len(want[key]))
 			}
 		}
 	}

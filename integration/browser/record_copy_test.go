@@ -11,7 +11,8 @@ import (
 
 func TestTheMatchesOfASearchAreCopiedOnce(t *testing.T) {
 	eachCluster(t, func(t *testing.T, c *cluster) {
-		c.createTopic(t, "refunds", 1, kgo.StringRecord(`{"n":1}`), kgo.StringRecord(`{"n":2}`), kgo.StringRecord(`{"n":3}`))
+		c.createTopic(t, "refunds", 1,
+			kgo.StringRecord(`{"n":1}`), kgo.StringRecord(`{"n":2}`), kgo.StringRecord(`{"n":3}`))
 		b := c.visit(t)
 		b.find("refunds", "where", "value.n > 1")
 		b.press("Copy to a topic")

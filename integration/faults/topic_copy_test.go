@@ -110,7 +110,8 @@ func (c *copyRig) fillSource() map[string][][32]byte {
 				serial++
 				r := &kgo.Record{Key: fmt.Appendf(nil, "key-%d", key), Partition: int32(key % copiedPartitions),
 					Timestamp: time.UnixMilli(1_700_000_000_000 + c.rnd.Int64N(1e9)),
-					Headers:   []kgo.RecordHeader{{Key: "n", Value: fmt.Append(nil, serial)}, {Key: "n"}, {Value: []byte{}}}}
+					Headers:   []kgo.RecordHeader{{Key: "n", Value: fmt.Append(nil, serial)}, {Key: "n"}}}
+				r.Headers = append(r.Headers, kgo.RecordHeader{Value: []byte{}})
 				if size := c.rnd.IntN(100) - 1; size >= 0 {
 					r.Value = []byte(strings.Repeat(fmt.Sprintf("\n\xff%x", c.rnd.Uint32()), size))
 				}

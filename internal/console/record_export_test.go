@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"ottla/internal/admin"
 	"ottla/internal/registry/search"
@@ -95,7 +96,7 @@ func TestExportLeavesOutAnUndecodableRecordThatCannotMatch(t *testing.T) {
 		"q=7&from=time&time=0&until=2026-01-02+15:04": true,
 	} {
 		s, r := &recordScan{decoder: newRecordDecoder(t.Context(), nil, "", "int")}, requestWith(query)
-		if err := s.filter.parse(r, r.arg("from")); err != nil {
+		if err := s.filter.parse(r.arg, r.arg("from"), time.Now()); err != nil {
 			t.Fatal(err)
 		}
 		if got := exportOne(t, s, "jsonl", nil, []byte("unrelated")); (got != "") != listed {

@@ -214,9 +214,10 @@ func (s *store) save(ctx context.Context, target topic, p *progress) error {
 		return fmt.Errorf("topic %s has too few partitions to store the progress of so many", target.name)
 	}
 	for _, req := range []kmsg.Request{
-		&kmsg.AddOffsetsToTxnRequest{TransactionalID: s.group, ProducerID: s.producer, ProducerEpoch: s.epoch, Group: s.group},
-		&kmsg.TxnOffsetCommitRequest{TransactionalID: s.group, ProducerID: s.producer, ProducerEpoch: s.epoch, Group: s.group,
-			Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{offsets}},
+		&kmsg.AddOffsetsToTxnRequest{TransactionalID: s.group, ProducerID: s.producer, ProducerEpoch: s.epoch,
+			Group: s.group},
+		&kmsg.TxnOffsetCommitRequest{TransactionalID: s.group, ProducerID: s.producer, ProducerEpoch: s.epoch,
+			Group: s.group, Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{offsets}},
 		&kmsg.EndTxnRequest{TransactionalID: s.group, ProducerID: s.producer, ProducerEpoch: s.epoch, Commit: true},
 	} {
 		code, err := s.send(ctx, req)
