@@ -175,7 +175,7 @@ func TestACompactedTopicIsRepartitionedUnderRunningConsumers(t *testing.T) {
 					t.Fatalf("the topic has %d partitions, want %d", got, partitions)
 				}
 			}
-			r.run("topic alter orders --config max.compaction.lag.ms=1000 --config delete.retention.ms=1000 --yes")
+			r.run("config set topic/orders max.compaction.lag.ms=1000 delete.retention.ms=1000")
 			for records := 1 << 30; records > len(r.latest); time.Sleep(2 * time.Second) {
 				records, _ = r.expectWhole()
 			}
