@@ -13,8 +13,8 @@ import (
 )
 
 var kafka3TopicRows = []topicRow{
-	{row{"message.downconversion.enable", Boolean, "false", ClusterWide, inert, nil,
-		"Lets consumers fetch in message formats 0 and 1."}, ""},
+	{row{"message.downconversion.enable", Boolean, "true", ClusterWide, inert, nil,
+		"Lets consumers fetch in message formats 0 and 1, which ottla always does."}, ""},
 	{row{"message.format.version", String, "3.0-IV1", ClusterWide, inert, kafkaVersion,
 		"The release of Kafka whose message format is stored. Kafka 3 ignores it too."}, ""},
 	{row{"message.timestamp.difference.max.ms", Long, maxInt64, ClusterWide, applied, atLeast(0),

@@ -76,7 +76,7 @@ func (h *Handlers) checkGrowth(ctx context.Context, t *kmsg.CreatePartitionsRequ
 		if !h.mustBeEmpty(img, t) {
 			return nil
 		}
-		finding, remedy := "has records", "Copy the records to a new topic with more partitions"
+		finding, remedy := "has records", "Use `ottla topic repartition`, which moves the records too"
 		switch found, err := h.hasRecords(ctx, img.Topic(t.Topic)); {
 		case err == nil && !found:
 			return nil
