@@ -77,7 +77,8 @@ key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
 		ValidArgsFunction: f.to.completeTopics,
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.count < -1 {
-				return usageErrorf(c, "invalid --count %d: it is negative; --offset %[1]d starts before the end", f.count)
+				return usageErrorf(c, "invalid --count %d: it is negative; --offset %[1]d starts before the end",
+					f.count)
 			}
 			if f.isolation != "read_committed" && f.isolation != "read_uncommitted" {
 				return usageErrorf(c, "invalid --isolation %q: use read_committed or read_uncommitted", f.isolation)
@@ -199,7 +200,9 @@ func (f *consumeFlags) poll(
 			if f.exitAtEnd && f.dropErased(ctx, topic, spans) {
 				return nil
 			}
-			stalls.check(ctx, func(ctx context.Context) error { return groupadmin.FindUnreadable(ctx, cl, topic, positions) })
+			stalls.check(ctx, func(ctx context.Context) error {
+				return groupadmin.FindUnreadable(ctx, cl, topic, positions)
+			})
 			continue
 		}
 		stalls.progressed()
@@ -250,7 +253,8 @@ func positionsOf(spans map[int32]*span) map[int32]int64 {
 	return positions
 }
 
-// passed drops the spans whose end the fetches reached and tells whether none is left. Control records count: a span may end with one.
+// passed drops the spans whose end the fetches reached and tells whether none is left. Control records
+// count: a span may end with one.
 func (f *consumeFlags) passed(fetches kgo.Fetches, spans map[int32]*span) bool {
 	fetches.EachPartition(func(ftp kgo.FetchTopicPartition) {
 		s := spans[ftp.Partition]

@@ -43,8 +43,13 @@ type produceFlags struct {
 }
 
 var (
-	codecs = map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
-	acks   = map[string]kgo.Acks{"0": kgo.NoAck(), "1": kgo.LeaderAck(), "-1": kgo.AllISRAcks(), "all": kgo.AllISRAcks()}
+	codecs = map[string]kgo.CompressionCodec{
+		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	}
+	acks = map[string]kgo.Acks{
+		"0": kgo.NoAck(), "1": kgo.LeaderAck(), "-1": kgo.AllISRAcks(), "all": kgo.AllISRAcks(),
+	}
 )
 
 func newProduce() *cobra.Command {
@@ -129,7 +134,8 @@ func (f *produceFlags) options(topic string) ([]kgo.Opt, error) {
 	if !ok {
 		return nil, fmt.Errorf("invalid --acks %q: use 0, 1 or all", f.acks)
 	}
-	opts := []kgo.Opt{kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codec), kgo.RequiredAcks(a), kgo.AllowAutoTopicCreation(), kgo.RecordDeliveryTimeout(deliveryTimeout),
+	opts := []kgo.Opt{kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codec), kgo.RequiredAcks(a),
+		kgo.AllowAutoTopicCreation(), kgo.RecordDeliveryTimeout(deliveryTimeout),
 		kgo.ProducerBatchMaxBytes(f.maxBytes), kgo.BrokerMaxWriteBytes(max(100<<20, 2*f.maxBytes))}
 	if a != kgo.AllISRAcks() || !f.idempotent {
 		opts = append(opts, kgo.DisableIdempotentWrite())

@@ -30,7 +30,8 @@ func (f *produceFlags) checkFormat(c *cobra.Command) error {
 	}
 	for _, flag := range []string{"key", "key-separator", "tombstone", "raw", "schema", "key-schema"} {
 		if c.Flags().Changed(flag) {
-			return usageErrorf(c, "--%s does not go with --input json, whose lines have the exact keys and values", flag)
+			return usageErrorf(c, "--%s does not go with --input json, whose lines have the exact keys and values",
+				flag)
 		}
 	}
 	f.keepsPlace = !c.Flags().Changed("partition")
@@ -53,7 +54,7 @@ type jsonRecord struct {
 
 	// These say where the record was, and how it was read.
 	Topic         string `json:"topic"`
-	Offset        int64  `json:"offset"`
+	Offset        *int64 `json:"offset"`
 	DeliveryCount int32  `json:"delivery_count"`
 	KeyError      string `json:"key_error"`
 	ValueError    string `json:"value_error"`
@@ -106,6 +107,10 @@ func parseRecord(line []byte) (_ *kgo.Record, err error) {
 	}
 	if in.KeySchema != nil || in.ValueSchema != nil {
 		return nil, errors.New("it lacks the bytes of its key or value; consume without --decode")
+	}
+	if in.Offset != nil && in.Topic == "" {
+		return nil, errors.New(`it has an offset and no topic, like a download from the console, whose keys and ` +
+			`values may be decoded; use the console's "Copy to a topic"`)
 	}
 	if !in.Value.given {
 		return nil, errors.New(`it has no field "value"`)

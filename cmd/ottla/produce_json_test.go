@@ -26,6 +26,7 @@ func TestProduceReadsWhatConsumeWrites(t *testing.T) {
 		`{"value":"a","value_schema":{}}`:   "without --decode",
 		`{"value":"a","timestamp":"today"}`: "timestamp",
 		`{"value":"a","headers":[{}]}`:      "header has no key",
+		`{"offset":0,"value":"a"}`:          "download from the console",
 		`{"value":"a","partition":2}`:       "--partition -1",
 	} {
 		_, err := run(t.Context(), strings.NewReader(`{"value":"good"}`+"\n"+line), "produce", "to", "--input", "json",

@@ -70,7 +70,8 @@ func (p *production) warnOfInput() {
 	case p.input.ended && p.input.lines == p.blank:
 		p.warnf("the input is empty, so nothing was produced")
 	case p.key == "" && p.unsplit > 1:
-		p.warnf("%d of %d lines did not contain the --key-separator, and their records have no key", p.unsplit, p.handed)
+		p.warnf("%d of %d lines did not contain the --key-separator, and their records have no key",
+			p.unsplit, p.handed)
 	case p.key != "" && p.unsplit > 0 && p.unsplit == p.handed:
 		p.warnf("no line contained the --key-separator %q, so every record has the key of --key", p.separator)
 	}

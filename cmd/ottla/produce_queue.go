@@ -40,7 +40,8 @@ func (f *scheduleFlags) headers(c *cobra.Command) (headers []string, err error) 
 	}
 	switch {
 	case c.Flags().Changed("ttl") && f.ttl <= f.delay:
-		return nil, fmt.Errorf("invalid --ttl %v: the records would expire before they are due, after %v", f.ttl, f.delay)
+		return nil, fmt.Errorf("invalid --ttl %v: the records would expire before they are due, after %v",
+			f.ttl, f.delay)
 	case f.priority < 0 || f.priority > queueheader.MaxPriority:
 		return nil, fmt.Errorf("invalid --priority %d: use 0 to %d", f.priority, queueheader.MaxPriority)
 	case c.Flags().Changed("priority"):
