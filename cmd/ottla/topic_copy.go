@@ -76,7 +76,7 @@ func (f *copyFlags) run(c *cobra.Command, cluster *connection, spec topiccopy.Sp
 			return usageErrorf(c, "invalid --partitioner: %w", err)
 		}
 	}
-	finish, err := f.startFilter(c, cluster, &spec)
+	finish, err := f.startDecoding(c, cluster, &spec)
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,8 @@ func (f *copyFlags) run(c *cobra.Command, cluster *connection, spec topiccopy.Sp
 		return err
 	}
 	defer spec.Source.Close()
-	if spec.Target = spec.Source; len(f.brokers) > 0 || f.file != "" {
+	spec.Target = spec.Source
+	if f.leavesCluster() {
 		if spec.Target, err = f.otherCluster(ctx, alive); err != nil {
 			return err
 		}
@@ -119,12 +120,20 @@ func (f *copyFlags) run(c *cobra.Command, cluster *connection, spec topiccopy.Sp
 	return err
 }
 
-func (f *copyFlags) startFilter(c *cobra.Command, cluster *connection, spec *topiccopy.Spec) (finish func(), _ error) {
+func (f *copyFlags) leavesCluster() bool { return len(f.brokers) > 0 || f.file != "" }
+
+// startDecoding gives the copy its filter and the source's registry. The caller calls the result after the copy.
+func (f *copyFlags) startDecoding(c *cobra.Command, cluster *connection, spec *topiccopy.Spec) (_ func(), err error) {
 	d := &f.decoding
-	if d.filter == "" {
-		if d.registry.given() {
-			return nil, usageErrorf(c, "--registry needs --filter")
+	if d.registry.given() {
+		if d.filter == "" && !f.leavesCluster() {
+			return nil, usageErrorf(c, "--registry needs --filter, --to or --to-config")
 		}
+		if spec.Registry, err = d.registry.overHTTP(); err != nil {
+			return nil, err
+		}
+	}
+	if d.filter == "" {
 		return func() {}, nil
 	}
 	if err := d.parseFilter(time.Now()); err != nil {
@@ -151,7 +160,7 @@ func (f *copyFlags) copy(c *cobra.Command, alive context.Context, spec topiccopy
 		meter.records.Store(s.Records)
 		meter.bytes.Store(s.Bytes)
 		if !f.follow {
-			meter.total.CompareAndSwap(0, s.Left)
+			meter.total.Store(max(meter.total.Load(), s.Left))
 			meter.done.Store(meter.total.Load() - s.Left)
 		}
 	}

@@ -121,7 +121,8 @@ func (f *recordFilter) forCopy(decoder *recordDecoder) topiccopy.Filter {
 			return false, newProblem(http.StatusConflict, "The copy has stopped",
 				fmt.Sprintf("The record at offset %d of partition %d may match, but does not decode: %s", r.Offset,
 					r.Partition, *reason),
-				"If the registry was unavailable, start the copy again. The format Text or Hex searches only the bytes.")
+				"If the registry was unavailable, start the copy again. The format Text or Hex searches only "+
+					"the bytes.")
 		}
 		return matches, decoder.ctx.Err() // nothing is decoded once the context has ended
 	}

@@ -3,6 +3,7 @@
 //
 //	copy.go      Run, and the attempts that it makes
 //	topics.go    the checks of both topics, and the creation of the target
+//	schemas.go   compares what a schema id means in two clusters
 //	progress.go  the progress, and how the target cluster stores it
 //	read.go      fetches from the source
 //	pack.go      turns the source's batches into a round of batches for the target
@@ -24,6 +25,7 @@ import (
 	"ottla/internal/base/phrase"
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/partitioner"
+	"ottla/internal/registry/client"
 )
 
 // Filter reports whether a record is to be copied. The record is valid only during the call.
@@ -31,8 +33,9 @@ type Filter func(*kgo.Record) (bool, error)
 
 // Spec describes a copy. Runs with the same topics, Selection and Partitioner are runs of one copy.
 type Spec struct {
-	Source, Target *kgo.Client // may be the same
-	From, To       string      // the topics
+	Source, Target *kgo.Client   // may be the same
+	From, To       string        // the topics
+	Registry       client.Client // the source's schema registry; nil means its cluster's
 
 	// Selection is the user's choice of records, as it was typed: "1h ago" must not be resolved.
 	Selection string
@@ -94,9 +97,13 @@ type copier struct {
 	limits   targetLimits
 	store    *store
 	filter   Filter
+	schemas  *schemaCheck // nil within one cluster
 	status   Status
-	opened   bool      // this run has loaded or stored the progress
-	advanced time.Time // when it last stored the progress
+	// compacted says that the source is, or may be, compacted. It then keeps a tombstone for deleteRetentionMs.
+	compacted         bool
+	deleteRetentionMs int64
+	opened            bool      // this run has loaded or stored the progress
+	advanced          time.Time // when it last stored the progress
 }
 
 // Run copies until the spans are done or stop ends. It then finishes the writes under way, until alive ends.
@@ -115,7 +122,8 @@ func Run(stop, alive context.Context, spec Spec) (Status, error) {
 		switch {
 		case err == nil && c.status.Missed > 0:
 			return c.status, fmt.Errorf("the copy has ended, but is incomplete: topic %s deleted %s before they "+
-				"were read; %s", c.From, phrase.Quantity(int(c.status.Missed), "offset"), c.store.howToBeginAgain())
+				"were read; %s", c.From, phrase.Quantity(int(c.status.Missed), "offset"),
+				howToBeginAgain(c.store.group))
 		case err == nil:
 			return c.status, nil
 		case stop.Err() != nil:
@@ -168,6 +176,11 @@ func (c *copier) attempt(stop, alive context.Context) error {
 	if r.logs, err = (admin.Position{Text: "start"}).Resolve(stop, c.from.admin, c.From, p.partitions()); err != nil {
 		return noAnswer{err}
 	}
+	if c.compacted && len(p.Lanes) > 0 { // later records may have replaced those of the round
+		for i, s := range p.Spans {
+			p.Spans[i].End = max(s.End, r.logs[s.Partition].End)
+		}
+	}
 	if err := c.finishRound(stop, r, p); err != nil {
 		return err
 	}
@@ -205,9 +218,12 @@ func (c *copier) open(ctx context.Context) (*progress, error) {
 		}
 	case p.Source != from.id:
 		return nil, fmt.Errorf("topic %s was replaced after this copy began, so its offsets mean other records; %s",
-			c.From, c.store.howToBeginAgain())
+			c.From, howToBeginAgain(c.store.group))
 	case !c.opened && p.left() == 0 && len(p.Lanes) == 0 && !c.Follow:
 		c.status.WasFinished = true
+	case !c.opened && c.mayLackTombstones(p):
+		return nil, fmt.Errorf("this copy stopped at %s, longer ago than delete.retention.ms of topic %s, so topic %s "+
+			"could keep keys that were deleted since; copy to a new topic", phrase.FormatMoment(p.Saved), c.From, c.To)
 	case !c.opened:
 		c.Note(fmt.Sprintf("this copy began at %s, and goes on where it stopped", phrase.FormatMoment(p.Began)))
 	}
@@ -225,6 +241,13 @@ func (c *copier) open(ctx context.Context) (*progress, error) {
 	c.opened = true
 	c.report(p)
 	return p, nil
+}
+
+// mayLackTombstones reports whether the source may have removed the tombstone of a key that the target has.
+func (c *copier) mayLackTombstones(p *progress) bool {
+	hasMore := func(s span) bool { return s.From < c.Spans[s.Partition].End }
+	return c.compacted && p.Records > 0 && time.Since(p.Saved).Milliseconds() >= c.deleteRetentionMs &&
+		slices.ContainsFunc(p.Spans, hasMore)
 }
 
 func (c *copier) report(p *progress) {

@@ -104,6 +104,9 @@ func (k *packer) addWhole(partition int32, h *batch.Header, b []byte) error {
 	if err := k.seal(partition); err != nil {
 		return err
 	}
+	if err := k.c.schemas.checkBatch(b); err != nil {
+		return err
+	}
 	if h.Attributes.Transactional() {
 		batch.ClearTransactional(b)
 	}
@@ -142,6 +145,9 @@ func (k *packer) unpack(index int, b []byte, to int64) error {
 func (k *packer) add(partition int32, r *batch.Record) error {
 	size := k.readHeaders(r) + len(r.Key) + len(r.Value) + recordOverhead
 	if matches, err := k.matches(partition, r); !matches {
+		return err
+	}
+	if err := k.c.schemas.checkRecord(r); err != nil {
 		return err
 	}
 	target, at := k.route(partition, r.Key), place{partition, int64(r.Offset)}

@@ -12,6 +12,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,15 +27,15 @@ import (
 
 // progress is what a later run needs. If it has Lanes, it describes a round of which any part may be written.
 type progress struct {
-	Source   [16]byte // the topic id
-	Began    time.Time
-	Spread   int // the number of partitions over which keys are spread; 0 if records keep their partition
-	Producer int64
-	Epoch    int16 // of each lane's first batch; each further batch has the next one
-	Records  int64 // including the round's
-	Missed   int64
-	Spans    []span          // by partition
-	Lanes    map[int32]*lane `json:",omitempty"` // by the target's partition
+	Source       [16]byte // the topic id
+	Began, Saved time.Time
+	Spread       int // the number of partitions over which keys are spread; 0 if records keep their partition
+	Producer     int64
+	Epoch        int16 // of each lane's first batch; each further batch has the next one
+	Records      int64 // including the round's
+	Missed       int64
+	Spans        []span          // by partition
+	Lanes        map[int32]*lane `json:",omitempty"` // by the target's partition
 }
 
 // span is a partition of the source. The offsets below From are done, and the round has those up to Next.
@@ -100,19 +101,21 @@ const (
 // commits them in a transaction, only so that a later run fences this one.
 type store struct {
 	client   *kgo.Client
-	group    string // also the transactional id
+	name     string // of the copy
+	group    string // the name and a part of the target's id; also the transactional id
 	producer int64
 	epoch    int16
 	zipper   *zlib.Writer
 }
 
-func newStore(cl *kgo.Client, group string) *store {
-	return &store{client: cl, group: group, producer: -1, epoch: -1, zipper: zlib.NewWriter(nil)}
+func newStore(target topic, name string) *store {
+	group := fmt.Sprintf("%s%x", name, target.id[:3])
+	return &store{client: target.client, name: name, group: group, producer: -1, epoch: -1, zipper: zlib.NewWriter(nil)}
 }
 
-func (s *store) howToBeginAgain() string {
+func howToBeginAgain(group string) string {
 	return fmt.Sprintf(`to begin another copy, first run "ottla group delete %s" in the target's cluster`,
-		phrase.ShellName(s.group))
+		phrase.ShellName(group))
 }
 
 // failure explains the error code of a request about the progress.
@@ -170,9 +173,26 @@ func (s *store) load(ctx context.Context, target topic) (*progress, error) {
 	}
 	p, err := decode(zipped)
 	if err != nil {
-		return nil, fmt.Errorf("group %s does not hold the progress of a copy (%v); %s", s.group, err, s.howToBeginAgain())
+		return nil, fmt.Errorf("group %s does not hold the progress of a copy (%v); %s", s.group, err,
+			howToBeginAgain(s.group))
 	}
 	return p, nil
+}
+
+// checkFirst refuses to begin a copy that has run before with another topic of the target's name. A repartition or a
+// restore may have carried its records over.
+func (s *store) checkFirst(ctx context.Context, target topic) error {
+	groups, err := target.admin.ListGroups(ctx)
+	if err != nil {
+		return unanswered("list the groups", err)
+	}
+	for group := range groups {
+		if strings.HasPrefix(group, s.name) && group != s.group {
+			return fmt.Errorf("topic %s was replaced after this copy began, so the copy could repeat records; %s",
+				target.name, howToBeginAgain(group))
+		}
+	}
+	return nil
 }
 
 // decode ignores what follows the progress: chunks of an earlier one that was longer.
@@ -221,7 +241,8 @@ func (s *store) save(ctx context.Context, target topic, p *progress) error {
 		&kmsg.EndTxnRequest{TransactionalID: s.group, ProducerID: s.producer, ProducerEpoch: s.epoch, Commit: true},
 	} {
 		code, err := s.send(ctx, req)
-		for code == kerr.ConcurrentTransactions.Code && retry.Sleep(ctx, 5*time.Millisecond) { // the last commit's marker
+		// The marker of the last commit may still be on its way.
+		for code == kerr.ConcurrentTransactions.Code && retry.Sleep(ctx, 5*time.Millisecond) {
 			code, err = s.send(ctx, req)
 		}
 		if err != nil {

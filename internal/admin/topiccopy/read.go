@@ -92,7 +92,8 @@ func (r *reader) run(ctx context.Context, position progress, rounds chan<- *roun
 		s := &position.Spans[i]
 		if end := r.logs[s.Partition].End; s.Next > end {
 			return fmt.Errorf("partition %s ends at offset %d, before offset %d that the copy has reached, so it has "+
-				"lost records; %s", admin.PartitionName(r.From, s.Partition), end, s.Next, r.store.howToBeginAgain())
+				"lost records; %s", admin.PartitionName(r.From, s.Partition), end, s.Next,
+				howToBeginAgain(r.store.group))
 		}
 		s.Next = r.skipDeleted(&position, s.Partition, s.Next, limit(s.End, r.Follow))
 	}
@@ -155,12 +156,17 @@ func (r *reader) step(ctx context.Context, k *packer) (waitsFor string, _ error)
 	if err != nil {
 		return "", err
 	}
-	left := k.left()
-	for i, s := range k.Spans {
-		f, answered := got[s.Partition]
+	moved := false
+	for i := range k.Spans {
+		f, answered := got[k.Spans[i].Partition]
+		if r.compacted && !r.Follow { // a record after the end may have replaced one before it
+			k.Spans[i].End = max(k.Spans[i].End, f.stable)
+		}
+		s := k.Spans[i]
 		if err := k.pack(i, f.Fetched, limit(s.End, following)); err != nil {
 			return "", err
 		}
+		moved = moved || k.Spans[i].Next > s.Next
 		if s.Next < s.End && waitsFor == "" {
 			waitsFor = "the leader does not send"
 			if answered && f.stable <= s.Next {
@@ -169,7 +175,7 @@ func (r *reader) step(ctx context.Context, k *packer) (waitsFor string, _ error)
 			waitsFor += fmt.Sprintf(" offset %d of partition %s", s.Next, admin.PartitionName(r.From, s.Partition))
 		}
 	}
-	if k.left() < left {
+	if moved {
 		waitsFor = ""
 	} else if !following {
 		retry.Sleep(ctx, fetchWait)

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -101,7 +103,7 @@ func (c *copier) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	if c.from.cluster != c.to.cluster {
-		c.Note("schemas are not copied: a schema id in a record must mean the same schema in the target's registry")
+		c.schemas = c.newSchemaCheck(ctx)
 	} else if c.From == c.To {
 		return fmt.Errorf("cannot copy topic %s to itself", c.From)
 	}
@@ -113,28 +115,38 @@ func (c *copier) prepare(ctx context.Context) (err error) {
 		return fmt.Errorf("topic %s would replace the records' timestamps; first run "+
 			`"ottla topic alter %s --set %s=CreateTime"`, c.To, phrase.ShellName(c.To), timestampType)
 	}
-	c.noteRetention(ctx, configs["retention.ms"])
+	if err := c.readSourceConfigs(ctx, configs["retention.ms"]); err != nil {
+		return err
+	}
 	c.limits.compression = configs["compression.type"]
 	if c.limits.maxBytes, err = strconv.Atoi(configs["max.message.bytes"]); err != nil {
 		return fmt.Errorf("cannot read max.message.bytes of topic %s: %w", c.To, err)
 	}
-	identity := sha256.Sum256(fmt.Appendf(nil, "%q", []string{
-		c.from.cluster, c.From, string(c.to.id[:]), c.Selection, string(c.Partitioner),
-	}))
-	c.store = newStore(c.Target, fmt.Sprintf("%s.copy-%x", c.To, identity[:6]))
+	identity := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", c.from.cluster, c.From, c.Selection, c.Partitioner))
+	c.store = newStore(c.to, fmt.Sprintf("%s.copy-%x", c.To, identity[:5]))
 	c.status.Group = c.store.group
 	return nil
 }
 
-// noteRetention warns of a target that keeps records for less long than the source, if the user may know that.
-func (c *copier) noteRetention(ctx context.Context, targetMs string) {
+// readSourceConfigs notes what the source's configs mean for the copy. If the user may not describe them, the source
+// counts as compacted. targetMs is the target's retention.
+func (c *copier) readSourceConfigs(ctx context.Context, targetMs string) error {
 	source, err := configsOf(ctx, c.from)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		c.compacted, c.deleteRetentionMs = true, math.MaxInt64
+		return nil
+	} else if err != nil {
+		return err
+	}
+	c.compacted = strings.Contains(source["cleanup.policy"], "compact")
+	c.deleteRetentionMs, _ = strconv.ParseInt(source["delete.retention.ms"], 10, 64)
 	kept, _ := strconv.ParseInt(source["retention.ms"], 10, 64)
 	keeps, _ := strconv.ParseInt(targetMs, 10, 64)
-	if err == nil && uint64(keeps) < uint64(kept) { // -1 is the longest
+	if uint64(keeps) < uint64(kept) { // -1 is the longest
 		c.Note(fmt.Sprintf("topic %s has a shorter retention than topic %s: retention.ms=%d, which Apache Kafka "+
 			"counts from the records' timestamps and ottla from their arrival", c.To, c.From, keeps))
 	}
+	return nil
 }
 
 const timestampType = "message.timestamp.type"
@@ -203,8 +215,12 @@ func (c *copier) begin(ctx context.Context) (*progress, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, end := range ends {
-		if end.Offset > 0 && !c.Append {
+	hasRecords := func(end kadm.ListedOffset) bool { return end.Offset > 0 }
+	if slices.ContainsFunc(slices.Collect(maps.Values(ends)), hasRecords) {
+		if err := c.store.checkFirst(ctx, c.to); err != nil {
+			return nil, err
+		}
+		if !c.Append {
 			return nil, fmt.Errorf("topic %s has been written to, and no progress is stored for this selection of "+
 				"records, so %w", c.To, ErrNotEmpty)
 		}
@@ -230,8 +246,8 @@ func (c *copier) adjustToPartitions(ctx context.Context, p *progress) error {
 	case c.status.WasFinished:
 		return nil
 	case p.Spread != 0 && p.Spread != targets:
-		return fmt.Errorf("topic %s had %s when this copy began and has %d now, so keys would change their partition; %s",
-			c.To, phrase.Quantity(p.Spread, "partition"), targets, c.store.howToBeginAgain())
+		return fmt.Errorf("topic %s had %s when this copy began and has %d now, so keys would change their "+
+			"partition; %s", c.To, phrase.Quantity(p.Spread, "partition"), targets, howToBeginAgain(c.store.group))
 	case !c.Follow || !c.AllPartitions || len(p.Spans) >= sources:
 		return nil
 	case p.Spread == 0 && sources > targets:

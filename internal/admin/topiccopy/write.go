@@ -30,6 +30,7 @@ const (
 )
 
 func (c *copier) save(ctx context.Context, p *progress) error {
+	p.Saved = time.Now()
 	if err := c.store.save(ctx, c.to, p); err != nil {
 		return err
 	}
@@ -195,6 +196,7 @@ func (c *copier) finishRound(ctx context.Context, r *reader, p *progress) error 
 // the leader takes only one batch for its epoch.
 func (c *copier) countWritten(ctx context.Context, p *progress, partition int32, start int64) (written int, _ error) {
 	l := p.Lanes[partition]
+	removed := start > l.After // the partition has removed offsets that may have held a later batch than those seen
 	for next, end := max(l.After, start), int64(math.MaxInt64); next < end && written < len(l.Ends); {
 		got, err := c.to.fetch(ctx, []place{{partition, next}}, false, 0)
 		if err != nil {
@@ -206,8 +208,10 @@ func (c *copier) countWritten(ctx context.Context, p *progress, partition int32,
 		}
 		before := next
 		err = f.EachBatch(func(h *batch.Header, _ []byte, _ admin.Outcome) (bool, error) {
-			if next = int64(h.NextOffset()); int64(h.ProducerID) == p.Producer {
-				written = max(written, int(h.ProducerEpoch)-int(p.Epoch)+1)
+			removed = removed || int64(h.BaseOffset) > next || h.Count == 0
+			next = int64(h.NextOffset())
+			if int64(h.ProducerID) == p.Producer {
+				written, removed = max(written, int(h.ProducerEpoch)-int(p.Epoch)+1), false
 			}
 			return true, nil
 		})
@@ -218,13 +222,14 @@ func (c *copier) countWritten(ctx context.Context, p *progress, partition int32,
 			retry.Sleep(ctx, fetchWait) // if ctx ends, the next fetch fails
 		}
 	}
-	if written > 0 || start <= l.After {
+	if !removed {
 		return written, nil
 	}
-	return c.askProducerState(ctx, p, partition)
+	known, err := c.askProducerState(ctx, p, partition)
+	return max(written, known), err
 }
 
-// askProducerState is countWritten for a partition that has deleted the offsets at which the lane may have been. It
+// askProducerState is countWritten for a partition that has deleted or compacted offsets of the lane. It
 // leaves out the last batch that the leader knows, which may not be replicated yet.
 func (c *copier) askProducerState(ctx context.Context, p *progress, partition int32) (int, error) {
 	described, err := c.to.admin.DescribeProducers(ctx, map[string]map[int32]struct{}{c.To: {partition: {}}})
@@ -235,6 +240,6 @@ func (c *copier) askProducerState(ctx context.Context, p *progress, partition in
 	if known, ok := state.ActiveProducers[p.Producer]; ok {
 		return max(int(known.ProducerEpoch)-int(p.Epoch), 0), nil
 	}
-	return 0, fmt.Errorf("cannot tell which records partition %s got before the interruption, because it has deleted "+
-		"them; %s", admin.PartitionName(c.To, partition), c.store.howToBeginAgain())
+	return 0, fmt.Errorf("cannot tell which records partition %s got before the interruption, because it has removed "+
+		"some; %s", admin.PartitionName(c.To, partition), howToBeginAgain(c.store.group))
 }

@@ -43,7 +43,8 @@ type Decoded struct {
 	Type    schema.Type
 	Subject string // with Version, only if the registry tells
 	Version int32
-	Name    string // of the record's type; see schema.Codec.TypeName
+	Name    string      // of the record's type; see schema.Codec.TypeName
+	Content schema.GUID // of the schema; equal in all registries that have it
 }
 
 // Decoder decodes records. It is safe for concurrent use. It remembers what its client was allowed to
@@ -173,7 +174,8 @@ func (d *Decoder) fetch(ctx context.Context, u use) (e entry, size int) {
 	if err != nil {
 		return e.failed(err, !notFound(err)), 0
 	}
-	e.about = Decoded{ID: u.id, Type: cmp.Or(s.Type, schema.Avro), Subject: s.Subject, Version: s.Version}
+	e.about = Decoded{ID: u.id, Type: cmp.Or(s.Type, schema.Avro), Subject: s.Subject, Version: s.Version,
+		Content: s.ComputeGUID()}
 	unavailable := false
 	source, err := format.Resolve(s.Subject, s.Content, func(v api.SubjectVersion) (api.Content, error) {
 		referenced, err := d.registry.Version(ctx, v.Subject, v.Version)
