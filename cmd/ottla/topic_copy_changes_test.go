@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin/topiccopy"
-	"ottla/internal/base/retry"
 )
 
 func TestACopyKeepsTheMeaningOfSchemaIDs(t *testing.T) {
@@ -64,7 +63,10 @@ func TestACopyGoesOnAfterCompaction(t *testing.T) {
 	overwrite := func(topic string) {
 		b.produce(t, topic, numbered(300, 320, 1, 0))
 		b.says(t, "", "topic alter "+topic+" --set max.compaction.lag.ms=1")
-		for len(b.dump(t, topic)) > 20 && retry.Sleep(t.Context(), 20*time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); len(b.dump(t, topic)) > 20; {
+			if time.Now().After(deadline) {
+				t.Fatalf("topic %s is not compacted", topic)
+			}
 		}
 		b.says(t, "", "topic alter "+topic+" --set max.compaction.lag.ms=100000000")
 	}
