@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin/topiccopy"
@@ -42,9 +43,11 @@ func TestACopyKeepsTheMeaningOfSchemaIDs(t *testing.T) {
 }
 
 func TestACopyGoesOnAfterCompaction(t *testing.T) {
-	b := startBrokerWith(t, map[string]string{"log.cleaner.backoff.ms": "20"})
+	b := startBrokerWith(t, map[string]string{
+		"log.cleaner.backoff.ms": "20", "producer.id.expiration.check.interval.ms": "20",
+	})
 	const small = " -c max.message.bytes=2000"
-	b.says(t, "", "topic create from to -c cleanup.policy=compact"+small)
+	b.says(t, "", "topic create from to forgetful -c cleanup.policy=compact"+small)
 	b.says(t, "", "topic create late stale"+small)
 	b.produce(t, "from", numbered(0, 300, 1, 20), kgo.ProducerBatchMaxBytes(1500))
 	interrupt := func(to string) topiccopy.Spec {
@@ -59,15 +62,18 @@ func TestACopyGoesOnAfterCompaction(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	await := func(what string, done func() bool) {
+		for deadline := time.Now().Add(time.Minute); !done(); {
+			if time.Now().After(deadline) {
+				t.Fatalf("no %s within a minute", what)
+			}
+		}
+	}
 	// overwrite gives each key a new value, and waits until no other is left.
 	overwrite := func(topic string) {
 		b.produce(t, topic, numbered(300, 320, 1, 0))
 		b.says(t, "", "topic alter "+topic+" --set max.compaction.lag.ms=1")
-		for deadline := time.Now().Add(time.Minute); len(b.dump(t, topic)) > 20; {
-			if time.Now().After(deadline) {
-				t.Fatalf("topic %s is not compacted", topic)
-			}
-		}
+		await("compaction", func() bool { return len(b.dump(t, topic)) <= 20 })
 		b.says(t, "", "topic alter "+topic+" --set max.compaction.lag.ms=100000000")
 	}
 
@@ -80,7 +86,18 @@ func TestACopyGoesOnAfterCompaction(t *testing.T) {
 		t.Errorf("after %d of 300 records, the copy has added %d", written, len(got))
 	}
 
-	late, stale := interrupt("late"), interrupt("stale")
+	late, stale, forgetful := interrupt("late"), interrupt("stale"), interrupt("forgetful")
+	b.says(t, "", "config set cluster producer.id.expiration.ms=1")
+	adm := kadm.NewClient(b.connect(t))
+	await("expiry of the producer", func() bool {
+		described, err := adm.DescribeProducers(t.Context(), kadm.TopicsSet{"forgetful": {0: {}}})
+		return err == nil && len(described.SortedProducers()) == 0
+	})
+	overwrite("forgetful")
+	if _, err := b.copyFor(t, 1000, forgetful); err == nil || !strings.Contains(err.Error(), "cannot tell") {
+		t.Errorf("after the target has lost every trace of the copy: %v", err)
+	}
+
 	overwrite("from")
 	resume(late)
 	if got := b.dump(t, "late"); !slices.Equal(got[len(got)-20:], b.dump(t, "from")) {
