@@ -45,7 +45,9 @@ func (s *Shard) readersOf(name string, id protocol.TopicID) (readers []Reader) {
 	for group := range s.groupIDs {
 		committed, t := s.offsets.In(group, name, id), s.typeOf(group)
 		if t != s.shares && (len(committed) > 0 || slices.Contains(t.SubscribedTopics(group), name)) {
-			readers = append(readers, Reader{Group: []byte(group), Members: len(s.memberIDs(group)), Offsets: committed})
+			readers = append(readers, Reader{
+				Group: []byte(group), Members: len(s.memberIDs(group)), Offsets: committed,
+			})
 		}
 	}
 	for _, group := range s.shares.ConsumersOf([]protocol.TopicID{id}) {
@@ -55,7 +57,10 @@ func (s *Shard) readersOf(name string, id protocol.TopicID) (readers []Reader) {
 }
 
 // Place sets a group's offset in each partition of a topic that has taken a name, and serves no client yet.
-func (c *Coordinator) Place(ctx context.Context, group, name string, id protocol.TopicID, at []protocol.Offset) error {
+// With atStart the offsets are like those of added partitions, which a group that never commits loses again.
+func (c *Coordinator) Place(
+	ctx context.Context, group, name string, id protocol.TopicID, at []protocol.Offset, atStart bool,
+) error {
 	const offsetsPerWrite = 20 // they fit into one write even with the longest group id
 	errs := make([]error, (len(at)+offsetsPerWrite-1)/offsetsPerWrite)
 	async.Times(len(errs), func(n int) {
@@ -65,7 +70,7 @@ func (c *Coordinator) Place(ctx context.Context, group, name string, id protocol
 			if !s.topics.Restore(id).Swapping { // a late call must not undo a commit
 				return none, nil, kerr.UnknownTopicID
 			}
-			return none, s.offsets.Place(now, group, id, name, int32(first), part), nil
+			return none, s.offsets.Place(now, group, id, name, int32(first), part, atStart), nil
 		})
 	})
 	return cmp.Or(errs...)

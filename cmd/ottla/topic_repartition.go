@@ -43,7 +43,8 @@ where they were, and the old topic goes to the trash.
 On a terminal the command asks when the producers are stopped. Otherwise it ends when the copy is
 ready, and a second call with --finish swaps it in. The copy follows the topic for up to a day.
 
---partitioner names how the producers place keys. The brokers check it against every record:
+--partitioner names how the producers place keys. The brokers check it against every record,
+which proves nothing if the topic has only one partition:
 ` + partitionerHelp,
 		Example: `  ottla topic repartition orders --partitions 12 --partitioner java
   ottla topic repartition orders --finish`,
@@ -110,15 +111,18 @@ func (r *repartitionCommand) run() error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "Topic %s has %s. Start the producers again.\n", r.topic, count(int64(job.Partitions), "partition"))
+	fmt.Fprintf(out, "Topic %s has %s. Start the producers again.\n", r.topic,
+		count(int64(job.Partitions), "partition"))
 	printNotes(r.c,
-		"Restart franz-go consumers, which fail with UNKNOWN_TOPIC_ID. Java and librdkafka consumers go on by themselves.",
+		"Restart franz-go consumers, which fail with UNKNOWN_TOPIC_ID. Java and librdkafka consumers "+
+			"go on by themselves.",
 		"The old topic is in the trash. To get it back, without the records that were written since, run:\n"+
 			r.command("restore", "--replace", "--id="+job.Source.String()))
 	return nil
 }
 
-const stopAdvice = "Stop its producers, and consumers that are no members of a group, such as Flink and Spark."
+const stopAdvice = "Stop its producers: end their processes. Also stop consumers that are no members of a group, " +
+	"such as Flink and Spark."
 
 // command returns a command for the same topic and cluster.
 func (r *repartitionCommand) command(verb string, flags ...string) string {
@@ -165,6 +169,9 @@ func (r *repartitionCommand) swapIn(job trashadmin.Repartition) error {
 		if askForYes(r.c, r.c.ErrOrStderr(), question) != nil {
 			return remains
 		}
+		if err := groupadmin.CheckNoDeadLetters(ctx, r.cl, r.topic); err != nil { // the queues have gone on meanwhile
+			return errors.Join(err, remains)
+		}
 	}
 	finish := topicrestore.RepartitionRequest{Finish: &topicrestore.Finish{AllowRepeats: r.allowRepeats}}
 	if asked, err := trashadmin.AskRepartition(ctx, r.cl, r.topic, finish); err != nil || asked != job {
@@ -176,8 +183,8 @@ func (r *repartitionCommand) swapIn(job trashadmin.Repartition) error {
 	}
 	reason := state.Refusal.Reason
 	if behind := state.Refusal.Behind; len(behind) > 0 {
-		reason += fmt.Sprintf(" They include: %s. Let them catch up, delete those that are unused, or add "+
-			"--allow-repeats.", strings.Trim(fmt.Sprintf("%q", behind), "[]"))
+		reason += fmt.Sprintf(" They include: %s. Let them catch up and commit, stop and delete those that are "+
+			"unused, or add --allow-repeats.", strings.Trim(fmt.Sprintf("%q", behind), "[]"))
 	}
 	return errors.Join(errors.New("cannot swap the copy in: "+reason), remains)
 }

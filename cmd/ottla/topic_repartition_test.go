@@ -15,7 +15,8 @@ func TestTopicRepartitionLeadsFromTheCopyToTheSwapAndItsUndo(t *testing.T) {
 	b.failsWith(t, "topic repartition orders -p 12", "name the producers' partitioner")
 	b.failsWith(t, "topic repartition orders -p 12 --partitioner sarama", "The partitioner sarama would not")
 	b.failsWith(t, "topic repartition orders --finish", "is not being repartitioned")
-	b.says(t, "", "topic repartition orders -p 12 --partitioner java", "Stop its producers", "repartition orders --finish")
+	b.says(t, "", "topic repartition orders -p 12 --partitioner java", "Stop its producers",
+		"repartition orders --finish")
 	b.failsWith(t, "topic repartition orders -p 6 --partitioner java", "is being copied to 12 partitions")
 	b.failsWith(t, "topic trim orders --all", "is being repartitioned")
 	b.failsWith(t, "topic repartition orders --finish", `They include: "slow"`)

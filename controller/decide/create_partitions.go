@@ -69,6 +69,10 @@ func (d *decision) growTopic(t *kmsg.CreatePartitionsRequestTopic) error {
 	case slices.Contains(d.view.InSwap(), topic.ID): // a merge places the keys by the partition counts of its start
 		return protocol.Errorf(kerr.PolicyViolation, "Topic %s is being restored or repartitioned. Add the partitions "+
 			"afterwards.", t.Topic)
+	case int(t.Count) == d.view.Return(topic.ID).FormerPartitions:
+		return protocol.Errorf(kerr.PolicyViolation, "Topic %s was repartitioned from %d partitions, and adding them "+
+			"again would move its keys. If a file still has that number, correct it. Otherwise use "+
+			"`ottla topic repartition`.", t.Topic, t.Count)
 	}
 	if err := d.checkNotFollowed(t.Topic, "its partition count"); err != nil {
 		return err

@@ -41,8 +41,9 @@ func (d *decision) repartition(name string, req topicrestore.RepartitionRequest)
 		d.cancelRepartition(copied, swap, "An operator has cancelled it.")
 		return answer, nil
 	case req.Partitions != 0 && (req.Partitions != swap.Partitions || req.Partitioner != swap.Repartition.Partitioner):
-		err = protocol.Errorf(kerr.PolicyViolation, "Topic %s is being copied to %d partitions with the partitioner %s. "+
-			"Finish that with --finish, or end it with --cancel.", name, swap.Partitions, swap.Repartition.Partitioner)
+		err = protocol.Errorf(kerr.PolicyViolation, "Topic %s is being copied to %d partitions with the "+
+			"partitioner %s. Finish that with --finish, or end it with --cancel.",
+			name, swap.Partitions, swap.Repartition.Partitioner)
 	default:
 		id = copied.ID
 	}
@@ -53,7 +54,8 @@ func (d *decision) repartition(name string, req topicrestore.RepartitionRequest)
 		swap.Repartition.Finish, swap.Repartition.Refusal = req.Finish, nil
 	}
 	d.records = append(d.records, d.view.SwapRecords(id, swap)...)
-	return trash.Answer{Swaps: true, Topics: []trash.Entry{{ID: id, Partitions: swap.Partitions}}, Live: swap.Sources[0].ID}, nil
+	entry := trash.Entry{ID: id, Partitions: swap.Partitions}
+	return trash.Answer{Swaps: true, Topics: []trash.Entry{entry}, Live: swap.Sources[0].ID}, nil
 }
 
 func (d *decision) errNoRepartition(t *image.Topic) error {
@@ -77,8 +79,8 @@ func (d *decision) beginRepartition(
 		return id, nil, protocol.Errorf(kerr.InvalidPartitions, "Topic %s has %d partitions already.",
 			source.Name, req.Partitions)
 	case req.Partitions < 1 || max(req.Partitions, len(source.Partitions)) > topicrestore.MaxRepartitioned:
-		return id, nil, protocol.Errorf(kerr.InvalidPartitions, "A topic must have 1 to %d partitions before and after "+
-			"it is repartitioned.", topicrestore.MaxRepartitioned)
+		return id, nil, protocol.Errorf(kerr.InvalidPartitions, "A topic must have 1 to %d partitions before and "+
+			"after it is repartitioned.", topicrestore.MaxRepartitioned)
 	case len(d.view.SwappingTopics()) >= maxTopicRestores:
 		return id, nil, protocol.Errorf(kerr.PolicyViolation, "At most %d topics can be repartitioned or restored at "+
 			"once. Repeat the command when one has finished.", maxTopicRestores)
@@ -132,7 +134,8 @@ func (d *decision) checkRepartition(t *image.Topic, partitions int) error {
 		return refuse("retention.bytes limits each partition, and could delete records of the new ones. " +
 			"Set it to -1, and choose a new limit afterwards")
 	case !d.fitsTrash(t) || d.view.TrashMs(d.broker()) == 0:
-		return refuse("the trash would not keep the old topic. Turn it on with `ottla config set cluster ottla.trash.ms=1d`")
+		return refuse("the trash would not keep the old topic. Turn it on with " +
+			"`ottla config set cluster ottla.trash.ms=1d`")
 	case !d.broker().Bool("delete.topic.enable"):
 		return refuse("no topic can be replaced while delete.topic.enable is false")
 	}
@@ -165,6 +168,10 @@ func (d *decision) stepRepartition(t *image.Topic, swap *topicrestore.Swap, step
 	source := d.view.TopicByID(swap.Sources[0].ID) // its deletion would have cancelled the swap
 	err := cmp.Or(d.checkRepartition(source, swap.Partitions),
 		d.checkTeamPartitions(swap.Name, swap.Partitions-len(source.Partitions), 0))
+	if d.view.ShapeOf(source).Replicas > d.view.ShapeOf(t).Replicas {
+		err = protocol.Errorf(kerr.PolicyViolation, "The topic has got more replicas than its copy has. Cancel the "+
+			"repartition, and begin it again.")
+	}
 	if err != nil {
 		state.Finish, state.Refusal = nil, &topicrestore.Refusal{Reason: *protocol.ErrorMessage(err)}
 		d.records = append(d.records, d.view.SwapRecords(t.ID, swap)...)
@@ -178,8 +185,9 @@ func (d *decision) stepRepartition(t *image.Topic, swap *topicrestore.Swap, step
 func (d *decision) takeConfigs(t, from *image.Topic) {
 	has, wanted := d.view.Config(config.Topic, t.Name), d.view.Config(config.Topic, from.Name)
 	set := func(name string, value *string) {
-		d.records = append(d.records,
-			record.Of(&record.Config{ResourceType: int32(config.Topic), ResourceName: t.Name, Name: name, Value: value}))
+		d.records = append(d.records, record.Of(&record.Config{
+			ResourceType: int32(config.Topic), ResourceName: t.Name, Name: name, Value: value,
+		}))
 	}
 	for _, name := range sortedKeys(has) {
 		set(name, nil)

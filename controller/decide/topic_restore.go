@@ -97,7 +97,8 @@ func (d *decision) beginHiddenRestore(b *topicrestore.Begin, later []*image.Topi
 		return err
 	}
 	id, err := d.createInTrash(b)
-	d.records = slices.Concat(d.records, d.view.RestoreRecords(id, &b.Origin, b.Partitions), d.view.SwapRecords(id, swap))
+	d.records = slices.Concat(d.records, d.view.RestoreRecords(id, &b.Origin, b.Partitions),
+		d.view.SwapRecords(id, swap))
 	return err
 }
 

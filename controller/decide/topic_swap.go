@@ -61,7 +61,8 @@ func (d *decision) planSwap(r swapRequest) (*topicrestore.Swap, error) {
 	case r.Merge && r.Replace:
 		return nil, protocol.Errorf(kerr.InvalidRequest, "A restore cannot both merge and replace.")
 	case other != nil:
-		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Another restore or a repartition is about to replace topic %s.", r.name)
+		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Another restore or a repartition is about to replace "+
+			"topic %s.", r.name)
 	case d.view.MetadataLevel() < record.LevelOfSafeDefaults:
 		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Another topic has the name %s, or has had it. Choose "+
 			"another name with --as, or finalize the upgrade and repeat the command.", r.name)
@@ -191,11 +192,12 @@ func (d *decision) finishSwap(t *image.Topic, swap *topicrestore.Swap, step *top
 		Merged: swap.Merge, Records: step.Records, Keyless: step.Keyless,
 		Unchecked: swap.Merge && step.Records > 0 && config.ChecksSchemas(d.view.Config(config.Topic, t.Name)),
 	}
+	back := d.view.Return(t.ID)
 	for _, source := range swap.Sources {
 		switch merged := d.view.TopicByID(source.ID); {
 		case swap.Repartition != nil:
 			replaced := d.view.Return(source.ID)
-			replaced.Repartitioned = true
+			replaced.Repartitioned, back.FormerPartitions = true, len(merged.Partitions)
 			d.records = append(d.records, d.view.ReturnRecords(source.ID, replaced)...)
 		case !swap.Merge:
 		case merged == nil:
@@ -204,7 +206,6 @@ func (d *decision) finishSwap(t *image.Topic, swap *topicrestore.Swap, step *top
 			d.deleteTopic(merged)
 		}
 	}
-	back := d.view.Return(t.ID)
 	back.Starts, back.Unmerged, back.Outcome = nil, nil, outcome
 	back.Repartitioned = false
 	back.Ms, back.Epochs = d.now.UnixMilli(), t.NextLeaderEpochs()

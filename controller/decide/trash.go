@@ -44,8 +44,8 @@ func (d *decision) changeTrash(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	case t == nil || t.Trashed == nil:
 		err = protocol.Errorf(kerr.UnknownTopicID, "The topic has left the trash: it was restored or purged.")
 	case c.Reason == "" && d.view.InRepartition(t):
-		err = protocol.Errorf(kerr.PolicyViolation, "The repartition of topic %s is working on this topic. End it with "+
-			"`ottla topic repartition %[1]s --cancel`.", t.Trashed.Name)
+		err = protocol.Errorf(kerr.PolicyViolation, "The repartition of topic %s is working on this topic. End it "+
+			"with `ottla topic repartition %[1]s --cancel`.", t.Trashed.Name)
 	case c.Action == trash.Restore:
 		answer, err = d.restoreTopic(t, c)
 	case c.Action != trash.Purge:

@@ -77,13 +77,13 @@ func (s *Store) In(group, name string, id protocol.TopicID) map[int32]protocol.O
 
 // Place returns the records that set a group's offsets in the partitions of a topic from first on.
 func (s *Store) Place(
-	now time.Time, group string, id protocol.TopicID, name string, first int32, offsets []protocol.Offset,
+	now time.Time, group string, id protocol.TopicID, name string, first int32, offsets []protocol.Offset, atStart bool,
 ) []runtime.Record {
 	e := newEncoder(group, len(offsets))
 	for n, offset := range offsets {
 		s.put(e, protocol.TopicPartition{Topic: name, Partition: first + int32(n)}, Commit{
 			Offset: offset, LeaderEpoch: protocol.NoLeaderEpoch, TopicID: id,
-			CommitMs: now.UnixMilli(), ExpireMs: protocol.NoTimestamp,
+			CommitMs: now.UnixMilli(), ExpireMs: protocol.NoTimestamp, AtStart: atStart,
 		})
 	}
 	return e.records

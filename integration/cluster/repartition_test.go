@@ -2,7 +2,10 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/meta/partitioner"
 	"ottla/internal/meta/topicrestore"
@@ -39,7 +43,8 @@ func (r repartitionRig) copyTo(partitions int) trashadmin.Repartition {
 	r.t.Helper()
 	job, err := r.ask(topicrestore.RepartitionRequest{Partitions: partitions, Partitioner: partitioner.Java})
 	r.check(err)
-	_, err = job.Await(r.t.Context(), r.cl, func(s *topicrestore.Repartition, _ string) bool { return s == nil || !s.Ready })
+	isCopying := func(s *topicrestore.Repartition, _ string) bool { return s == nil || !s.Ready }
+	_, err = job.Await(r.t.Context(), r.cl, isCopying)
 	r.check(err)
 	return job
 }
@@ -54,7 +59,8 @@ func (r repartitionRig) askToFinish(finish topicrestore.Finish) {
 func (r repartitionRig) outcome(job trashadmin.Repartition) string {
 	ctx, cancel := context.WithTimeout(r.t.Context(), 2*time.Minute)
 	defer cancel()
-	state, err := job.Await(ctx, r.cl, func(s *topicrestore.Repartition, _ string) bool { return s == nil || s.Refusal == nil })
+	isUndecided := func(s *topicrestore.Repartition, _ string) bool { return s == nil || s.Refusal == nil }
+	state, err := job.Await(ctx, r.cl, isUndecided)
 	switch {
 	case err != nil:
 		return err.Error()
@@ -110,7 +116,7 @@ func TestARepartitionCarriesRecordsConfigsGroupsAndQueuesAndCanBeUndone(t *testi
 	withRepartition(t, 3, func(t *testing.T, r repartitionRig) {
 		jobs := positionsRig{r.disklessRig}
 		r.createTopic("t", 1)
-		jobs.expectJobs("queue", "t")
+		r.nodes[0].createQueue(t, groupadmin.QueueSpec{Name: "queue", Topic: "t", NoDeadLetters: true})
 		r.send("a", "b", "c", "d")
 		same(t, "the slow group", r.consume("slow"), "abcd")
 		jobs.expectJobs("queue", "t", "a#1", "b#1", "c#1", "d#1")
@@ -155,7 +161,7 @@ func TestAWriteAtAnyTimeOfTheSwapIsKept(t *testing.T) {
 			time.Sleep(after + 150*time.Millisecond)
 			last := []byte(want[len(want)-1])
 			cl := r.all.client(t)
-			if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: last, Value: last}).FirstErr(); err != nil {
+			if cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: last, Value: last}).FirstErr() != nil {
 				r.send(string(last)) // the name has passed to the copy
 			}
 			cl.Close()
@@ -275,5 +281,110 @@ func TestATopicThatDoesNotFitIsNotRepartitioned(t *testing.T) {
 		job := r.copyTo(1)
 		r.setConfigsVia(r.nodes[0], "t", "retention.bytes", "1000000000")
 		r.expectFinish(job, topicrestore.Finish{}, "retention.bytes")
+	})
+}
+
+func TestARedrivenRecordStaysHiddenFromOtherReadersOfTheCopy(t *testing.T) {
+	withRepartition(t, 1, func(t *testing.T, r repartitionRig) {
+		jobs := positionsRig{r.disklessRig}
+		r.nodes[0].createQueue(t, groupadmin.QueueSpec{Name: "t", Partitions: 1})
+		redrive := func(value string) {
+			r.send(value)
+			w := groupadmin.JoinQueue(t.Context(), r.cl, "t", "t")
+			job, err := w.Take(t.Context())
+			for tries := 0; job == nil && tries < 50; tries++ {
+				time.Sleep(100 * time.Millisecond)
+				job, err = w.Take(t.Context())
+			}
+			if job == nil {
+				t.Fatalf("the queue has no job: %v", err)
+			}
+			r.check(w.Acknowledge(t.Context(), job, kgo.AckReject))
+			r.check(w.Leave(t.Context()))
+			time.Sleep(5 * time.Second)
+			_, err = groupadmin.Redrive(t.Context(), r.cl, "t", groupadmin.RedriveOptions{})
+			r.check(err)
+		}
+		redrive("a")
+		same(t, "the group", r.consume("g"), "a")
+		job := r.copyTo(3)
+		r.expectFinish(job, topicrestore.Finish{}, "not having caught up. [t]")
+		jobs.expectJobs("t", "t", "a#1")
+		r.expectFinish(job, topicrestore.Finish{}, "")
+		r.expectPlaced(3, "a")
+		redrive("a") // to the partition that knows the producer id
+		r.restart(0)
+		jobs.expectJobs("t", "t", "a#1")
+		r.expectPlaced(3, "a", "a")
+		same(t, "the group", r.consume("g"), "a")
+	})
+}
+
+func TestARunningGroupWithoutCommitsGetsTheOldRecordsOnlyWithConsent(t *testing.T) {
+	withRepartition(t, 1, func(t *testing.T, r repartitionRig) {
+		r.createTopic("t", 1)
+		r.send("a", "b")
+		idle := r.all.client(t, kgo.ConsumeTopics("t"), kgo.ConsumerGroup("idle"), kgo.DisableAutoCommit(),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+		time.Sleep(time.Minute)
+		job := r.copyTo(2)
+		r.expectFinish(job, topicrestore.Finish{}, "not having caught up. [idle]")
+		r.expectFinish(job, topicrestore.Finish{AllowRepeats: true}, "")
+		idle.Close()
+		offsets, err := r.nodes[0].admin(t).FetchOffsets(t.Context(), "idle")
+		r.check(err)
+		same(t, "the offsets", fmt.Sprint(len(offsets["t"]), offsets["t"][0].At, offsets["t"][1].At), "2 0 0")
+	})
+}
+
+func TestIdleProducersAreDisconnectedWhenTheirTopicHasOtherPartitions(t *testing.T) {
+	withRepartition(t, 1, func(t *testing.T, r repartitionRig) {
+		r.createTopic("t", 1)
+		var last net.Conn // takes the records
+		dial := r.cl.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
+		producer := r.all.client(t, kgo.Dialer(func(ctx context.Context, network, to string) (_ net.Conn, err error) {
+			last, err = dial(ctx, network, to)
+			return last, err
+		}))
+		r.check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+		idle := last
+		isOpen := func() bool {
+			err := idle.SetReadDeadline(time.Now().Add(time.Second))
+			if err == nil {
+				_, err = idle.Read(make([]byte, 1))
+			}
+			return errors.Is(err, os.ErrDeadlineExceeded)
+		}
+		job := r.copyTo(2)
+		same(t, "open before the swap", isOpen(), true)
+		r.expectFinish(job, topicrestore.Finish{}, "")
+		same(t, "open after the swap", isOpen(), false)
+	})
+}
+
+func TestACopyWithFewerReplicasThanTheTopicHasGotIsNotSwappedIn(t *testing.T) {
+	withRepartition(t, 3, func(t *testing.T, r repartitionRig) {
+		adm := r.nodes[0].admin(t)
+		_, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t")
+		r.check(err)
+		job := r.copyTo(2)
+		brokers, err := adm.ListBrokers(t.Context())
+		r.check(err)
+		moved, err := adm.AlterPartitionAssignments(t.Context(),
+			kadm.AlterPartitionAssignmentsReq{"t": {0: brokers.NodeIDs()}})
+		r.check(errors.Join(err, moved.Error()))
+		r.expectFinish(job, topicrestore.Finish{}, "more replicas than its copy")
+	})
+}
+
+func TestAnOutdatedFileCannotAddThePartitionsThatARepartitionHasRemoved(t *testing.T) {
+	withRepartition(t, 1, func(t *testing.T, r repartitionRig) {
+		r.createTopic("t", 4)
+		r.expectFinish(r.copyTo(2), topicrestore.Finish{}, "")
+		for partitions, want := range map[int]error{4: kerr.PolicyViolation, 5: nil} {
+			results, err := r.nodes[0].admin(t).ValidateUpdatePartitions(t.Context(), partitions, "t")
+			r.check(err)
+			same(t, "the error", results["t"].Err, want)
+		}
 	})
 }

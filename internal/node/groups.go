@@ -52,7 +52,7 @@ func (n *Node) openGroups() {
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		levelChanged := cluster.snapshot().Feature(protocol.MetadataFeature) != img.MetadataLevel()
 		for _, c := range d.Topics {
-			if c.Old == nil && !c.New.FromMirror && img.RestoreOrigin(c.New.ID) == nil {
+			if c.Old == nil && c.New.Trashed == nil && !c.New.FromMirror && img.RestoreOrigin(c.New.ID) == nil {
 				groups.TopicCreated(c.New.ID, time.Now())
 			}
 		}

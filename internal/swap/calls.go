@@ -54,6 +54,7 @@ type request struct {
 	Epoch   protocol.LeaderEpoch `json:"epoch,omitempty"` // opRead: in which the offsets below From were read
 	Group   []byte               `json:"group,omitempty"`
 	Offsets []protocol.Offset    `json:"offsets,omitempty"`
+	AtStart bool                 `json:"at_start,omitempty"` // opPlace: Group has never committed in the source
 }
 
 // sourceEnds is how far each partition of a source is to be copied.
@@ -135,7 +136,7 @@ func (s *service) answer(ctx context.Context, req request) (resp response, err e
 		if len(req.Offsets) == 0 {
 			return resp, s.groups.RestoreShareGroup(ctx, string(req.Group), req.Swap.Topic)
 		}
-		return resp, s.groups.Place(ctx, string(req.Group), swap.Name, req.Swap.Topic, req.Offsets)
+		return resp, s.groups.Place(ctx, string(req.Group), swap.Name, req.Swap.Topic, req.Offsets, req.AtStart)
 	}
 	return resp, fmt.Errorf("unknown call %q", req.Op)
 }

@@ -3,7 +3,6 @@ package swap
 // This file deals the records of a topic's partitions to those of its copy. It does no I/O.
 
 import (
-	"fmt"
 	"slices"
 	"sort"
 
@@ -16,8 +15,8 @@ import (
 const (
 	// batchBytes is the size of records from which a batch of the copy is closed.
 	batchBytes = 64 << 10
-	// maxCuts is when the cuts are thinned, and cutPrecision how far: the gap between two is then at most their distance
-	// from the end divided by it. A trillion records leave fewer than 900 cuts.
+	// maxCuts is when the cuts are thinned, and cutPrecision how far: the gap between two is then at most their
+	// distance from the end divided by it. A trillion records leave fewer than 900 cuts.
 	maxCuts      = 1024
 	cutPrecision = 16
 )
@@ -35,11 +34,31 @@ type round struct {
 	arrival log.Arrival       // of the records in the source
 }
 
+// traits are what a whole batch says about its records. Records with different ones cannot share a batch.
+type traits struct {
+	appendMs int64 // NoTimestamp if the records have their producers' times
+	// redrive is NoProducerID unless the records are redriven dead letters. It may hide them from other readers.
+	redrive protocol.ProducerID
+}
+
+func traitsOf(h *batch.Header) traits {
+	t := traits{protocol.NoTimestamp, protocol.NoProducerID}
+	if h.Attributes.LogAppendTime() {
+		t.appendMs = h.MaxTimestamp
+	}
+	if h.ProducerID.IsRedrive() {
+		t.redrive = h.ProducerID
+	}
+	return t
+}
+
 // dealer keeps the order of each source partition, and so of each key.
 type dealer struct {
 	kind partitioner.Kind
 	now  cut // its sources are the offsets after the last dealt records
 	cuts []cut
+	// visibleEnds is now.sources without the batches that are only for one queue.
+	visibleEnds []protocol.Offset
 	// sinceCut counts the bytes after the last cut. A cut is taken when that costs less than dealing them has.
 	sinceCut int
 
@@ -47,7 +66,7 @@ type dealer struct {
 	builders map[int32]*batch.Builder
 	open     []int32 // the partitions whose builders may have records
 	full     []int32 // those that have reached batchBytes
-	appendMs int64   // of the builders' records, or NoTimestamp if they have their producers' times
+	traits   traits  // of the builders' records
 	batches  map[int32][]byte
 	bytes    int // of its records, not compressed
 	codec    batch.Codec
@@ -55,7 +74,7 @@ type dealer struct {
 }
 
 func newDealer(kind partitioner.Kind, sources, targets int) *dealer {
-	d := &dealer{kind: kind, appendMs: protocol.NoTimestamp}
+	d := &dealer{kind: kind, visibleEnds: make([]protocol.Offset, sources)}
 	d.builders, d.batches = map[int32]*batch.Builder{}, map[int32][]byte{}
 	d.now = cut{sources: make([]protocol.Offset, sources), targets: make([]protocol.Offset, targets)}
 	d.takeCut()
@@ -71,13 +90,9 @@ func (d *dealer) deal(from int32, h *batch.Header, whole []byte, arrival log.Arr
 	if codec := h.Attributes.Codec(); codec != batch.None {
 		d.codec = codec
 	}
-	appendMs := int64(protocol.NoTimestamp)
-	if h.Attributes.LogAppendTime() {
-		appendMs = h.MaxTimestamp
-	}
-	if appendMs != d.appendMs { // that time belongs to a whole batch
+	if t := traitsOf(h); t != d.traits {
 		d.closeAll()
-		d.appendMs = appendMs
+		d.traits = t
 	}
 	var misplaced error
 	err := batch.Visit(whole, batch.MaxDecompressed, func(r *batch.Record) bool {
@@ -85,8 +100,10 @@ func (d *dealer) deal(from int32, h *batch.Header, whole []byte, arrival log.Arr
 		return misplaced == nil
 	})
 	if err != nil {
-		return cancellation(fmt.Sprintf("The batch at offset %d of partition %d cannot be read: %v.",
-			h.BaseOffset, from, err))
+		return cancellationf("The batch at offset %d of partition %d cannot be read: %v.", h.BaseOffset, from, err)
+	}
+	if !h.IsOmitted() {
+		d.visibleEnds[from] = d.now.sources[from]
 	}
 	for _, to := range d.full { // compressing may block, which a visitor must not
 		d.close(to)
@@ -134,9 +151,9 @@ func (d *dealer) add(from int32, r *batch.Record) error {
 
 // errMisplaced refuses a key that may also be in another partition, because no order is known between the two.
 func (d *dealer) errMisplaced(from int32, r *batch.Record) error {
-	return cancellation(fmt.Sprintf("The partitioner %s would not have put the key at offset %d into partition %d. "+
+	return cancellationf("The partitioner %s would not have put the key at offset %d into partition %d. "+
 		"Name the one that the producers use. If they use several or their own, or the topic has gained partitions "+
-		"since that record, no copy can keep each key's order.", d.kind, r.Offset, from))
+		"since that record, no copy can keep each key's order.", d.kind, r.Offset, from)
 }
 
 // close ends the open batch of a partition.
@@ -145,10 +162,10 @@ func (d *dealer) close(to int32) {
 	if b.Count() == 0 {
 		return
 	}
-	b.Codec = d.codec
+	b.Codec, b.ProducerID = d.codec, d.traits.redrive // without an epoch, so the id's next batch is in order
 	d.batches[to] = b.Build(d.batches[to])
-	if d.appendMs != protocol.NoTimestamp {
-		batch.StampLogAppendTime(d.batches[to][at:], d.appendMs)
+	if d.traits.appendMs != protocol.NoTimestamp {
+		batch.StampLogAppendTime(d.batches[to][at:], d.traits.appendMs)
 	}
 	b.Reset()
 }

@@ -36,7 +36,8 @@ func visitAll(t *testing.T, batches []byte, visit func(*batch.Header, *batch.Rec
 		if err := batch.ParseHeader(batches, &h); err != nil || !batch.CheckCRC(batches[:h.Size()]) {
 			t.Fatalf("a batch is corrupt: %v", err)
 		}
-		if err := batch.Visit(batches, batch.MaxDecompressed, func(r *batch.Record) bool { visit(&h, r); return true }); err != nil {
+		err := batch.Visit(batches, batch.MaxDecompressed, func(r *batch.Record) bool { visit(&h, r); return true })
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -36,6 +36,10 @@ type cancellation string
 
 func (c cancellation) Error() string { return string(c) }
 
+func cancellationf(format string, args ...any) error {
+	return cancellation(fmt.Sprintf(format, args...))
+}
+
 // repartition has the progress of a copy. If it is lost, the repartition is cancelled.
 type repartition struct {
 	*driver
@@ -66,14 +70,15 @@ func (r *repartition) advance(ctx context.Context) (err error) {
 	case r.swap.Phase == topicrestore.Preparing:
 		return r.tell(ctx, topicrestore.Copying, topicrestore.RepartitionStep{})
 	case stored.Run != r.state.Run:
-		err = cancellation(fmt.Sprintf("Broker %d, which was making the copy, has stopped.", stored.Driver))
+		err = cancellationf("Broker %d, which was making the copy, has stopped.", stored.Driver)
 	case r.swap.Phase == topicrestore.Copying:
 		err = r.follow(ctx)
 	default:
 		err = r.finishInTime(ctx)
 	}
 	if reason, ok := errors.AsType[cancellation](err); ok {
-		r.s.Logger.Warn("cancelling the repartition of a topic", slog.String("topic", r.swap.Name), slog.Any("error", err))
+		r.s.Logger.Warn("cancelling the repartition of a topic", slog.String("topic", r.swap.Name),
+			slog.Any("error", err))
 		r.cancelled = reason
 		return nil
 	}
@@ -215,7 +220,7 @@ func (r *repartition) finishInTime(ctx context.Context) error {
 	defer cancel()
 	err := r.finish(limited)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		return cancellation(fmt.Sprintf("The swap did not finish in %v: %s.", swapTime, r.swap.Problem))
+		return cancellationf("The swap did not finish in %v: %s.", swapTime, r.swap.Problem)
 	}
 	return err
 }
@@ -250,7 +255,8 @@ func (r *repartition) finish(ctx context.Context) error {
 		return err
 	}
 	step := topicrestore.Step{
-		To: topicrestore.Finished, Records: r.dealer.now.records, Repartition: &topicrestore.RepartitionStep{CopyState: r.state},
+		To: topicrestore.Finished, Records: r.dealer.now.records,
+		Repartition: &topicrestore.RepartitionStep{CopyState: r.state},
 	}
 	for _, p := range targets {
 		step.Epochs = append(step.Epochs, p.Epoch)

@@ -54,9 +54,11 @@ func (f *feed) look() error {
 	}
 	age := f.ages[0]
 	f.arrival = log.Arrival{FirstMs: f.readMs - age.OldestMs, LastMs: f.readMs - age.NewestMs, LateMs: age.LateMs}
-	err := batch.ParseHeader(f.batches, &f.head)
+	if err := batch.ParseHeader(f.batches, &f.head); err != nil {
+		return cancellationf("A batch of partition %d cannot be read: %v.", f.Index, err)
+	}
 	f.orderMs = min(max(f.head.MaxTimestamp, f.arrival.FirstMs), f.arrival.LastMs)
-	return err
+	return nil
 }
 
 // refill reads until a feed has a batch, or has had all that are stable.
@@ -71,12 +73,12 @@ func (r *repartition) refill(ctx context.Context, f *feed) error {
 			return err
 		}
 		if resp.Lost {
-			return cancellation(fmt.Sprintf("Partition %d has lost records that were copied already.", f.Index))
+			return cancellationf("Partition %d has lost records that were copied already.", f.Index)
 		}
 		f.batches, f.ages, f.readMs = resp.Batches, resp.Ages, time.Now().UnixMilli()
 		f.next, f.readIn, f.Epoch = max(f.next, resp.Next), resp.Epoch, resp.Epoch
 		if err := f.look(); err != nil {
-			return cancellation(fmt.Sprintf("A batch of partition %d cannot be read: %v.", f.Index, err))
+			return err
 		}
 	}
 	return nil
@@ -110,7 +112,7 @@ func (r *repartition) fill(ctx context.Context) (drained bool, _ error) {
 		}
 		oldest.batches, oldest.ages = oldest.batches[size:], oldest.ages[1:]
 		if err := oldest.look(); err != nil {
-			return false, cancellation(fmt.Sprintf("A batch of partition %d cannot be read: %v.", oldest.Index, err))
+			return false, err
 		}
 		if err := r.refill(ctx, oldest); err != nil {
 			return false, err
@@ -153,7 +155,7 @@ func (r *repartition) callCopy(ctx context.Context, op op, ends []protocol.Offse
 	}
 	for n, p := range resp.Partitions {
 		if p.End != ends[n] {
-			return nil, cancellation(fmt.Sprintf("Partition %d of the copy has lost records.", n))
+			return nil, cancellationf("Partition %d of the copy has lost records.", n)
 		}
 	}
 	return resp.Partitions, nil

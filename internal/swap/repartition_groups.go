@@ -28,7 +28,7 @@ const (
 // place is where a group goes on in the copy.
 type place struct {
 	group.Reader
-	offsets  []protocol.Offset // nil if it has no position in the source
+	offsets  []protocol.Offset // nil if it has no position in the source, and needs none
 	caughtUp bool
 	err      error
 }
@@ -64,12 +64,15 @@ func (r *repartition) placeOf(ctx context.Context, reader group.Reader) place {
 			}
 		}
 	}
-	if len(p.Offsets) == 0 {
+	if len(p.Offsets) == 0 && (p.Share || p.Members == 0) {
 		return p
 	}
 	read := make([]protocol.Offset, len(r.feeds))
 	for n, f := range r.feeds {
 		read[n] = max(p.Offsets[int32(n)], f.Start) // without an offset it may have read nothing
+		if !p.Share && read[n] >= r.dealer.visibleEnds[n] {
+			read[n] = f.End
+		}
 	}
 	p.offsets, p.caughtUp = r.dealer.translate(read)
 	return p
@@ -85,7 +88,7 @@ func shareKeys(reader group.Reader, topic protocol.TopicID, partitions int) (key
 func refusalOfBehind(behind []place) topicrestore.Refusal {
 	const mostNames = 10
 	refusal := topicrestore.Refusal{
-		Reason: phrase.Quantity(len(behind), "group") + " would get records again, for not having caught up.",
+		Reason: phrase.Quantity(len(behind), "group") + " could get records again, for not having caught up.",
 	}
 	for _, p := range behind {
 		refusal.Behind = append(refusal.Behind, fmt.Sprintf("%.255s", p.Group))
@@ -125,7 +128,7 @@ func (r *repartition) carry(ctx context.Context, p place) error {
 	coordinator := shards[protocol.Shard(string(p.Group), len(shards))].Leader
 	req := request{Op: opPlace, Swap: r.id, Phase: r.swap.Phase, Group: p.Group}
 	if !p.Share {
-		req.Offsets = p.offsets
+		req.Offsets, req.AtStart = p.offsets, len(p.Offsets) == 0
 	}
 	if _, err := r.s.call(ctx, coordinator, req); err != nil || !p.Share {
 		return err

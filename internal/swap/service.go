@@ -31,6 +31,8 @@ type service struct {
 	mu      sync.Mutex // guards the rest, and orders additions to running before cancel
 	drivers map[swapID]*driver
 	copiers map[swapID]*copier
+	// resized has the former topic of each name that a running swap has given another number of partitions.
+	resized map[swapID]protocol.TopicID
 }
 
 // swapID tells two swaps of one topic apart.
@@ -49,7 +51,10 @@ func (id swapID) state(img *image.Image) *topicrestore.Swap {
 
 // Open returns a broker's part in the swaps of topics.
 func Open(h *feature.Host, groups *group.Coordinator, shares *state.Client) feature.Feature {
-	s := &service{Host: h, groups: groups, shares: shares, drivers: map[swapID]*driver{}, copiers: map[swapID]*copier{}}
+	s := &service{
+		Host: h, groups: groups, shares: shares,
+		drivers: map[swapID]*driver{}, copiers: map[swapID]*copier{}, resized: map[swapID]protocol.TopicID{},
+	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.calls = h.OpenRelay("swap", relay.Options{Key: peer.KeySwap, Handle: s.serve})
 	return feature.Feature{Follow: s.follow, Findings: s.findings, Stop: feature.Closing(s.stop)}
@@ -76,6 +81,7 @@ func driverOf(img *image.Image, swap *topicrestore.Swap) protocol.BrokerID {
 func (s *service) follow(img *image.Image, _ *image.Delta) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.refreshProducers(img)
 	for id := range s.copiers {
 		if id.state(img) == nil {
 			delete(s.copiers, id)
@@ -100,6 +106,26 @@ func (s *service) follow(img *image.Image, _ *image.Delta) {
 		}
 		s.drivers[id] = d
 		s.running.Go(func() { d.run(ctx) })
+	}
+}
+
+// refreshProducers disconnects the producers of a name when a swap that changes its number of partitions has ended. An
+// idle one would otherwise place keys by the old number until its metadata expires. The caller holds mu.
+func (s *service) refreshProducers(img *image.Image) {
+	for id, former := range s.resized {
+		if id.state(img) == nil {
+			s.Server.DisconnectWriters(former)
+			delete(s.resized, id)
+		}
+	}
+	for _, t := range img.SwappingTopics() {
+		swap := img.Swap(t.ID)
+		for _, source := range swap.Sources {
+			former := img.TopicByID(source.ID)
+			if swap.Phase == topicrestore.Swapped && former != nil && len(former.Partitions) != swap.Partitions {
+				s.resized[swapID{t.ID, swap.Since}] = source.ID
+			}
+		}
 	}
 }
 

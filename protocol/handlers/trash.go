@@ -146,7 +146,8 @@ func (r *request) listTrash(img *image.Image, name string, stale bool) trash.Ans
 			answer.Topics = append(answer.Topics, trash.Entry{
 				ID: t.ID, Name: was.Name, Partitions: len(t.Partitions), DeletedMs: was.DeletedMs,
 				ExpiresMs: was.DeletedMs + min(answer.KeepMs, math.MaxInt64-was.DeletedMs), Held: n < held,
-				Restoring: slices.Contains(inSwap, t.ID), Repartitioned: img.InRepartition(t) || img.Return(t.ID).Repartitioned,
+				Restoring:     slices.Contains(inSwap, t.ID),
+				Repartitioned: img.InRepartition(t) || img.Return(t.ID).Repartitioned,
 			})
 		}
 	}

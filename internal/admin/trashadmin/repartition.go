@@ -40,7 +40,8 @@ func AskRepartition(
 func (r Repartition) Await(
 	ctx context.Context, cl *kgo.Client, goOn func(state *topicrestore.Repartition, problem string) bool,
 ) (*topicrestore.Repartition, error) {
-	req := trash.Request{ID: r.Copy, As: r.Topic, Repartition: topicrestore.RepartitionRequest{Partitions: r.Partitions}}
+	req := trash.Request{ID: r.Copy, As: r.Topic}
+	req.Repartition.Partitions = r.Partitions
 	answer, err := followSwap(ctx, cl, "repartition", req, func(status trash.Answer) bool {
 		return goOn(status.Repartition, status.Problem)
 	})

@@ -72,6 +72,8 @@ type Return struct {
 	Outcome  *Outcome           `json:"outcome,omitempty"` // of the last swap
 	// Repartitioned says that the topic has gone to the trash because a copy with other partitions took its name.
 	Repartitioned bool `json:"repartitioned,omitempty"`
+	// FormerPartitions is set in that copy: how many partitions the replaced topic had.
+	FormerPartitions int `json:"former_partitions,omitempty"`
 }
 
 // Outcome is how a Swap has ended.

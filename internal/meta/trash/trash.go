@@ -32,7 +32,8 @@ const (
 	Purge   Action = "purge"   // needs the right to delete the old name
 	Status  Action = "status"  // tells how far a Restore is that Swaps; needs Describe on the new name
 	Foresee Action = "foresee" // tells the Risks that one broker sees; needs Describe on the names
-	// Repartition replaces the live topic As with a copy, which is filled in the trash. It needs Read, Create and Delete.
+	// Repartition replaces the live topic As with a copy, which is filled in the trash. It needs Read, Create
+	// and Delete.
 	Repartition Action = "repartition"
 )
 
