@@ -40,3 +40,12 @@ func TestTopicRepartitionWaitsForDeadLetters(t *testing.T) {
 	b.failsWith(t, "topic repartition jobs -p 7 --partitioner java --finish", `queue "jobs" has dead letters`)
 	b.says(t, "", "topic repartition jobs --cancel", "cancelled")
 }
+
+func TestTheTargetOfACopyIsRepartitionedAndNotFilledAgain(t *testing.T) {
+	b := startBroker(t)
+	b.says(t, "a\n", "produce orders")
+	b.says(t, "", "topic copy orders copied --append --partitioner java")
+	b.says(t, "", "topic repartition copied -p 2 --partitioner java --finish", "has 2 partitions")
+	b.failsWith(t, "topic copy orders copied --append --partitioner java", "copied")
+	b.expectValues(t, "consume copied -e", "a")
+}

@@ -67,7 +67,8 @@ func (s *Store) In(group, name string, id protocol.TopicID) map[int32]protocol.O
 	found := map[int32]protocol.Offset{}
 	if of, ok := s.groups.Get(group); ok {
 		for key, c := range of.All() {
-			if owner := s.owner(key, c); owner == id || (owner.IsZero() && key.Topic == name) {
+			owner := s.owner(key, c)
+			if isOfTopic := owner == id || (owner.IsZero() && key.Topic == name); isOfTopic && !c.IsNote() {
 				found[key.Partition] = c.Offset
 			}
 		}
