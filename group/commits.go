@@ -79,13 +79,18 @@ func (c *Coordinator) fillName(name *string, id protocol.TopicID) {
 	}
 }
 
+// fetchQuery is what the groups of one OffsetFetch have in common.
+type fetchQuery struct {
+	client  protocol.Client
+	version int16
+	stable  bool
+}
+
 // fetch answers an OffsetFetch: groups of several shards are put together.
 func (c *Coordinator) fetch(client protocol.Client, req *kmsg.OffsetFetchRequest, done func(kmsg.Response)) {
+	q := fetchQuery{client, req.Version, req.RequireStable}
 	if req.Version < versionOfManyGroups {
-		g := oldFetch(req)
-		c.noteFetch(client, &g)
-		c.fetchRefreshed(req.Version, req.RequireStable, g,
-			func(g kmsg.OffsetFetchResponseGroup) { done(oldFetched(req, g)) })
+		c.fetchRefreshed(q, oldFetch(req), func(g kmsg.OffsetFetchResponseGroup) { done(oldFetched(req, g)) })
 		return
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
@@ -96,8 +101,7 @@ func (c *Coordinator) fetch(client protocol.Client, req *kmsg.OffsetFetchRequest
 		fetch = c.fetchGroup
 	}
 	for n, g := range req.Groups {
-		c.noteFetch(client, &req.Groups[n])
-		fetch(req.Version, req.RequireStable, g, func(g kmsg.OffsetFetchResponseGroup) {
+		fetch(q, g, func(g kmsg.OffsetFetchResponseGroup) {
 			resp.Groups[n] = g
 			whole()
 		})
@@ -106,9 +110,9 @@ func (c *Coordinator) fetch(client protocol.Client, req *kmsg.OffsetFetchRequest
 
 // readOffsets answers for one group by the metadata that this broker has.
 func (c *Coordinator) readOffsets(
-	version int16, stable bool, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
+	q fetchQuery, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
 ) {
-	byID := version >= versionOfTopicIDs
+	byID, stable := q.version >= versionOfTopicIDs, q.stable
 	for n := range g.Topics {
 		t := &g.Topics[n]
 		if byID {
@@ -126,6 +130,7 @@ func (c *Coordinator) readOffsets(
 			done(kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: protocol.ErrorCode(err)})
 			return
 		}
+		s.noteFetch(now, committed, q.client, g)
 		var resp kmsg.OffsetFetchResponseGroup
 		if g.Topics == nil {
 			resp = s.offsets.FetchAll(committed, g.Group, c.Topics.ID, byID, stable)

@@ -106,18 +106,18 @@ func (s *Shard) copyOffsets(
 
 // fetchRefreshed is fetchGroup after the mirrors have brought the offsets up to date that are not the group's own.
 func (c *Coordinator) fetchRefreshed(
-	version int16, stable bool, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
+	q fetchQuery, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
 ) {
 	stored := tagged.Has(&g.UnknownTags, position.StoredTag)
 	if stored || c.Mirrors == nil || !c.Mirrors.Follows(g.Group, "") {
-		c.fetchGroup(version, stable, g, done)
+		c.fetchGroup(q, g, done)
 		return
 	}
-	c.refreshOffsets(version, stable, g, done) // apart, so that nothing escapes to the heap without mirrors
+	c.refreshOffsets(q, g, done) // apart, so that nothing escapes to the heap without mirrors
 }
 
 func (c *Coordinator) refreshOffsets(
-	version int16, stable bool, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
+	q fetchQuery, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
 ) {
 	refuse := func(err error) {
 		done(kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: protocol.ErrorCode(err)})
@@ -125,8 +125,8 @@ func (c *Coordinator) refreshOffsets(
 	answer := func(usable bool) {
 		switch {
 		case usable:
-			c.fetchGroup(version, stable, g, done)
-		case stable && g.Topics != nil:
+			c.fetchGroup(q, g, done)
+		case q.stable && g.Topics != nil:
 			done(unstableOffsets(g))
 		default:
 			refuse(kerr.CoordinatorLoadInProgress)
@@ -138,7 +138,7 @@ func (c *Coordinator) refreshOffsets(
 		case g.Topics != nil && r.Partitions == nil, s.typeOf(g.Group) == s.shares:
 			answer(true)
 			return
-		case stable, g.Topics != nil && s.hasMembers(g.Group):
+		case q.stable, g.Topics != nil && s.hasMembers(g.Group):
 			r.Asker = position.Consumer
 		case g.Topics != nil:
 			r.Asker = position.Anyone

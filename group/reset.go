@@ -135,11 +135,12 @@ func (s *Shard) wasJustReset(now time.Time, group string) bool {
 	return found && now.UnixMilli() < until
 }
 
-// expireResetFences returns the tombstones of some fences that have ended. The next periodic check gets the others.
+// expireResetFences returns the tombstones of some fences that have ended or whose group is gone. The next periodic
+// check gets the others.
 func (s *Shard) expireResetFences(now time.Time) []runtime.Record {
 	var tombstones []runtime.Record
 	for _, group := range kind.SortedKeys(s.resetFences) {
-		if !s.wasJustReset(now, group) {
+		if !s.wasJustReset(now, group) || !s.typeOf(group).Has(group) {
 			tombstones = append(tombstones, kind.Record(resetFenceKey, nil, group))
 		}
 	}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -52,8 +53,8 @@ func (b *shareBench) jobsOffset() (offset int64, since time.Time) {
 	g.Group, g.Topics = "g", []kmsg.OffsetFetchRequestGroupTopic{{Topic: "jobs", Partitions: []int32{0}}}
 	g.UnknownTags.Set(offsetreset.SinceTag, nil)
 	answers := make(chan kmsg.Response, 1)
-	b.c.Submit(protocol.Client{ID: "tool"}, &kmsg.OffsetFetchRequest{Version: 9, Groups: []kmsg.OffsetFetchRequestGroup{g}},
-		func(r kmsg.Response) { answers <- r })
+	req := &kmsg.OffsetFetchRequest{Version: 9, Groups: []kmsg.OffsetFetchRequestGroup{g}}
+	b.c.Submit(protocol.Client{ID: "tool"}, req, func(r kmsg.Response) { answers <- r })
 	p := (<-answers).(*kmsg.OffsetFetchResponse).Groups[0].Topics[0].Partitions[0]
 	ms, _ := offsetreset.Int64(&p.UnknownTags, offsetreset.SinceTag)
 	return p.Offset, time.UnixMilli(ms)
@@ -126,13 +127,33 @@ func TestTheFenceOfAResetLastsForTheLongestPollAndIsThenDeleted(t *testing.T) {
 		b.wait(time.Hour)
 		b.expectCommit(jobsCommit("a", -1, 51), nil, 51)
 		b.failOver()
-		fences := -1
-		b.c.read("g", func(s *Shard, _ protocol.Offset, _ time.Time) { fences = s.resetFences.Len() },
-			func(err error) { t.Error(err) })
-		synctest.Wait()
-		if fences != 0 {
-			t.Errorf("%d fences are left", fences)
-		}
+		b.expectFences(0)
+	})
+}
+
+func (b *shareBench) expectFences(want int) {
+	b.t.Helper()
+	fences := -1
+	b.c.read("g", func(s *Shard, _ protocol.Offset, _ time.Time) { fences = s.resetFences.Len() },
+		func(err error) { b.t.Error(err) })
+	synctest.Wait()
+	if fences != want {
+		b.t.Errorf("there are %d fences, want %d", fences, want)
+	}
+}
+
+func TestTheFenceOfAResetGoesWithItsGroup(t *testing.T) {
+	withResetBench(t, func(b *shareBench) {
+		join := consumerJoinOf("a", "jobs")
+		join.RebalanceTimeoutMillis = math.MaxInt32
+		b.consumerBeat(join)
+		b.expectCommit(jobsReset(6), nil, 6)
+		b.wait(time.Hour)
+		b.expectFences(1)
+		deleted := b.ask(&kmsg.DeleteGroupsRequest{Groups: []string{"g"}}).(*kmsg.DeleteGroupsResponse)
+		b.expectError(kerr.ErrorForCode(deleted.Groups[0].ErrorCode), nil)
+		b.wait(time.Hour)
+		b.expectFences(0)
 	})
 }
 

@@ -77,22 +77,15 @@ func (s *Shard) rewindRefused(now time.Time, c kind.Commit, refusal error) runti
 }
 
 // noteFetch records that a member asks for its offsets in a topic that has been swapped, or after a reset.
-func (c *Coordinator) noteFetch(client protocol.Client, g *kmsg.OffsetFetchRequestGroup) {
-	wasSwapped := func(t kmsg.OffsetFetchRequestGroupTopic) bool {
-		if t.TopicID == (protocol.TopicID{}) {
-			t.TopicID, _ = c.Topics.ID(t.Topic)
-		}
-		return c.Topics.Restore(t.TopicID).Swapped
+func (s *Shard) noteFetch(
+	now time.Time, committed protocol.Offset, by protocol.Client, g kmsg.OffsetFetchRequestGroup,
+) {
+	isFenced := func(t kmsg.OffsetFetchRequestGroupTopic) bool {
+		return s.topics.Restore(t.TopicID).Swapped || s.wasJustReset(now, g.Group)
 	}
-	if len(g.Topics) == 0 {
-		return
+	if slices.ContainsFunc(g.Topics, isFenced) {
+		s.consumers.NoteFetch(committed, by, g)
 	}
-	request, swapped := *g, slices.ContainsFunc(g.Topics, wasSwapped)
-	c.read(g.Group, func(s *Shard, committed protocol.Offset, now time.Time) {
-		if swapped || s.wasJustReset(now, request.Group) {
-			s.consumers.NoteFetch(committed, client, request)
-		}
-	}, func(error) {}) // the OffsetFetch fails likewise
 }
 
 // hasJustExpelled reports whether a member may not know yet that a restore has removed it.

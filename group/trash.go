@@ -43,19 +43,19 @@ func (c *Coordinator) afterRestores(
 
 // fetchGroup answers an OffsetFetch for one group.
 func (c *Coordinator) fetchGroup(
-	version int16, stable bool, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
+	q fetchQuery, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
 ) {
 	isUnknown := func(t kmsg.OffsetFetchRequestGroupTopic) bool { return c.isUnknown(t.Topic) }
 	risk := c.restoreRisk(slices.ContainsFunc(g.Topics, isUnknown))
 	if risk == (restoreRisk{}) { // spares the usual request the closures below
-		c.readOffsets(version, stable, g, done)
+		c.readOffsets(q, g, done)
 		return
 	}
 	refuse := func(err error) {
 		done(kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: protocol.ErrorCode(err)})
 	}
 	answer := func(stale bool) {
-		c.readOffsets(version, stable, g, func(resp kmsg.OffsetFetchResponseGroup) {
+		c.readOffsets(q, g, func(resp kmsg.OffsetFetchResponseGroup) {
 			if stale && lacksOffset(resp) {
 				refuse(kerr.CoordinatorLoadInProgress)
 				return

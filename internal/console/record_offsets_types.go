@@ -40,7 +40,9 @@ var groupRecordTypes = sync.OnceValue(func() map[int16]groupRecordType {
 		23: {"StreamsGroupTopology", "", flexible(readEpoch)},
 
 		10_000: {"OttlaPartitionCount", "topic id", flexible(readPartitionCount)},
-		10_001: {"OttlaResetFence", "", flexible(func(r *kbin.Reader) jsonObject { return jsonObject{"until_ms": r.Int64()} })},
+		10_001: {"OttlaResetFence", "", flexible(func(r *kbin.Reader) jsonObject {
+			return jsonObject{"until_ms": r.Int64()}
+		})},
 	}
 })
 
