@@ -49,3 +49,20 @@ func TestTheInternalTopicsOfAStreamsGroupAreAudited(t *testing.T) {
 		}
 	})
 }
+
+func TestAResetIsAuditedAndAPlainCommitIsNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1)
+		f := newFixture(c.login(0, Admin))
+		c.audited()
+		plain := resetTo(f.ordersID, 6)
+		plain.UnknownTags = kmsg.Tags{}
+		f.admin.MustSucceed(10, plain)
+		f.admin.MustSucceed(10, resetTo(f.ordersID, 7))
+		want := "OffsetCommit reset the offsets of group " + readers + " and remove its members: " +
+			orders + "-0 to 7 -> OK"
+		if got := brief(c.audited()); !slices.Equal(got, []string{want}) {
+			t.Errorf("audited %q", got)
+		}
+	})
+}

@@ -127,7 +127,7 @@ func TestEveryDenialAndChangeIsAudited(t *testing.T) {
 		want := "AddRaftVoter AlterClientQuotas AlterConfigs AlterPartitionAssignments AlterReplicaLogDirs " +
 			"AlterShareGroupOffsets AlterUserSCRAMCredentials CreateACLs CreateDelegationToken CreatePartitions " +
 			"CreateTopics DeleteGroups DeleteRecords DeleteShareGroupOffsets DeleteTopics ElectLeaders " +
-			"ExpireDelegationToken IncrementalAlterConfigs OffsetDelete " +
+			"ExpireDelegationToken IncrementalAlterConfigs OffsetCommit OffsetDelete " +
 			"RemoveRaftVoter RenewDelegationToken UnregisterBroker UnregisterController UpdateFeatures WriteTxnMarkers"
 		if got := strings.Join(slices.Compact(changes), " "); got != want {
 			t.Errorf("audited as changes:\n%s\nwant:\n%s", got, want)

@@ -16,7 +16,7 @@ const (
 	timeoutMs = 60_000
 	// unknownID is the id of no broker, producer or partition.
 	unknownID = 99_999
-	// ottlaTag asks ottla for its own additions to DescribeGroups and DescribeLogDirs.
+	// ottlaTag asks ottla for its own additions to DescribeGroups, DescribeLogDirs and OffsetCommit.
 	ottlaTag = 10_000
 	// seriesTag asks DescribeCluster for the last hour of topics.
 	seriesTag = 10_006
@@ -239,8 +239,19 @@ func groupCases() []testCase {
 	}
 }
 
+// resetTo moves the group readers in the first partition of the topic orders.
+func resetTo(id [16]byte, offset int64) *kmsg.OffsetCommitRequest {
+	req := &kmsg.OffsetCommitRequest{Group: readers, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: orders, TopicID: id, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset}}},
+	}}
+	req.UnknownTags.Set(ottlaTag, nil)
+	return req
+}
+
 func offsetCases(f *fixture) (cases []testCase) {
 	visible := on(group, readers, describe)
+	reset := send("a reset", resetTo(f.ordersID, 0), on(group, readers, read), on(topic, orders, read))
+	cases = append(cases, reset.in(8, 0).asExtension())
 	for _, name := range []string{orders, absent} {
 		var lastByName int16
 		if name == absent {

@@ -17,7 +17,8 @@ package handlers
 // UNKNOWN_TOPIC_OR_PARTITION, ids UNKNOWN_TOPIC_ID. What is refused here comes before what the coordinator answers, a topic with both once. The coordinator checks member and generation,
 // and is not asked when nothing is left for it. Differs from Apache Kafka: a topic that is named twice is answered in one entry.
 //
-// With offsetreset.Tag the request also removes the group's members. That needs no further right, as for LeaveGroup.
+// With offsetreset.Tag the request also removes the group's members, and is audited. That needs no further right, as
+// for LeaveGroup.
 
 import (
 	"slices"
@@ -43,6 +44,10 @@ func offsetCommit(r *request, req *kmsg.OffsetCommitRequest) kmsg.Response {
 	if !r.mayGroup(protocol.OpRead, req.Group) {
 		return a.failed(req, kerr.GroupAuthorizationFailed)
 	}
+	isReset := tagged.Has(&req.UnknownTags, offsetreset.Tag)
+	if isReset {
+		r.auditAsChange(req)
+	}
 	rest := req.Topics[:0]
 	for _, t := range req.Topics {
 		if t.Partitions = checkCommits(&a, &t.Topic, t.TopicID, t.Partitions, func(p *commitIn) int32 { return p.Partition }); len(t.Partitions) > 0 {
@@ -53,7 +58,7 @@ func offsetCommit(r *request, req *kmsg.OffsetCommitRequest) kmsg.Response {
 		return a.response()
 	}
 	for _, t := range a.resp.Topics {
-		if len(t.Partitions) > 0 && tagged.Has(&req.UnknownTags, offsetreset.Tag) { // a reset is all or nothing
+		if isReset && len(t.Partitions) > 0 { // a reset is all or nothing
 			return a.failed(req, kerr.ErrorForCode(t.Partitions[0].ErrorCode))
 		}
 	}

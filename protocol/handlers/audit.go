@@ -60,6 +60,13 @@ func isChange(key int16, a access) bool {
 	})
 }
 
+// auditAsChange has respond record the outcome of req, unless a node has sent it.
+func (r *request) auditAsChange(req kmsg.Request) {
+	if r.Audit != nil && !isNode(r.call) {
+		r.change = req
+	}
+}
+
 // respond writes the response, and records it in the audit log if it answers a change.
 func (r *request) respond(resp kmsg.Response) {
 	if r.change != nil {

@@ -61,6 +61,8 @@ func describeChanges(req kmsg.Request, resp kmsg.Response, add changeFunc) {
 		for _, g := range resp.(*kmsg.DeleteGroupsResponse).Groups {
 			add("delete group "+g.Group, g.ErrorCode)
 		}
+	case *kmsg.OffsetCommitRequest:
+		add(describeReset(req), firstErrorCode(reflect.ValueOf(resp).Elem()))
 	case *kmsg.AlterPartitionAssignmentsRequest:
 		describeReassignments(req, resp.(*kmsg.AlterPartitionAssignmentsResponse), add)
 	case *kmsg.CreateDelegationTokenRequest:
@@ -114,6 +116,16 @@ func describeRecordDeletions(req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRe
 			add(fmt.Sprintf("delete records of %s-%d before offset %d", t.Topic, p.Partition, before), p.ErrorCode)
 		}
 	}
+}
+
+func describeReset(req *kmsg.OffsetCommitRequest) string {
+	var offsets []string
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			offsets = append(offsets, fmt.Sprintf("%s-%d to %d", t.Topic, p.Partition, p.Offset))
+		}
+	}
+	return withDetails("reset the offsets of group "+req.Group+" and remove its members", offsets)
 }
 
 func describeConfigReplacements(req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse, add changeFunc) {

@@ -312,8 +312,8 @@ func api[T any, P interface {
 			return
 		}
 		r := &request{Handlers: h, call: c, row: row}
-		if changes && h.Audit != nil && !isNode(c) {
-			r.change = req
+		if changes {
+			r.auditAsChange(req)
 		}
 		switch resp := handle(r, req); {
 		case resp != nil:
