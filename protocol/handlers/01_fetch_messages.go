@@ -46,9 +46,9 @@ func convertingLimit() int64 { return mem.Share(16, maxConverting) }
 
 // messageMemory is the bytes of messages that a fetch may have. They are reserved in the budget of responses.
 type messageMemory struct {
-	used    int // by the current pass
-	held    int // through Call.Hold
-	granted int // beyond that, through Call.AwaitRoom
+	held  int
+	used  int  // by the current pass
+	short bool // the current pass has run out, so it would decompress further batches in vain
 }
 
 // conversion is one partition's messages.
@@ -68,6 +68,9 @@ type conversion struct {
 func (f *fetchCall) readMessages(r *fetchRead, o log.ReadOptions) (answered bool, err error) {
 	// These clients do not reorder their partitions, so a large batch cannot wait until its partition is the first.
 	o.AtLeastOne = o.AtLeastOne || (f.c.Version < softLimitSince && f.found.bytes < f.maxBytes)
+	if f.memory.short {
+		o.MaxBytes, o.AtLeastOne = 0, false
+	}
 	for wasUrgent := f.found.urgent; ; f.found.urgent = wasUrgent {
 		f.out, r.fromStore = log.ReadResult{}, false
 		answered, err = f.readFromSource(r, o)
@@ -78,20 +81,22 @@ func (f *fetchCall) readMessages(r *fetchRead, o log.ReadOptions) (answered bool
 		err = c.convertRange(f.out.Range)
 		f.out.Range.Source.Release()
 		r.inline, f.out.Range, f.out.Omitted = c.messages, log.Range{Next: c.from}, nil
-		f.out.Partial = f.out.Partial || c.stopped
+		f.out.Partial, f.memory.short = f.out.Partial || c.stopped, f.memory.short || c.lacking > 0
 		switch {
 		case len(c.messages) > 0:
 			return false, nil // the next fetch begins at the batch that has failed, if any
 		case err != nil:
 			return false, err
 		case int64(c.lacking) > convertingLimit():
+			f.memory.short = false
 			return false, kerr.MessageTooLarge
-		case c.lacking > 0 && o.Prefetch && f.found.bytes == 0 && f.memory.granted == 0:
+		case c.lacking > 0 && o.Prefetch && f.found.bytes == 0:
 			// Memory is short, and the consumer gets one message at a time. Only the first pass may wait for that.
-			if err := f.c.AwaitRoom(); err != nil {
+			if err := f.c.AwaitReplyMemory(c.lacking); err != nil {
 				return false, err
 			}
-			f.memory.granted, wasUrgent = c.lacking, true
+			f.memory.held += c.lacking
+			wasUrgent = true
 		case c.stopped || c.from == o.From:
 			return false, nil
 		}
@@ -126,7 +131,7 @@ func (c *conversion) convertBatch(batches log.Range, at int64, h *batch.Header) 
 		call.Conn.Account().Unsupported(call.Received, call.Key, call.Version)
 		return kerr.UnsupportedCompressionType
 	}
-	cost := int64(h.Size() + conversionCost + c.f.memory.granted)
+	cost := int64(h.Size() + conversionCost)
 	converting.AcquireUnless(cost, nil, nil)
 	defer converting.Release(cost)
 	stored := make([]byte, h.Size())
@@ -177,9 +182,9 @@ func (c *conversion) admit(size int) bool {
 		return false
 	}
 	m := &c.f.memory
-	if need := m.used + size - m.held - m.granted - holdStep; need > 0 { // the first step is free
+	if need := m.used + size - m.held - holdStep; need > 0 { // the first step is free
 		need = max(need, holdStep)
-		if int64(size) > convertingLimit() || !c.f.c.Hold(need) {
+		if int64(size) > convertingLimit() || !c.f.c.HoldForReply(need) {
 			c.stopped, c.lacking = true, size
 			return false
 		}

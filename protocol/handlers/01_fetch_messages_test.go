@@ -86,6 +86,23 @@ func TestOldFetchPassesMarkersAndWaitsBehindThem(t *testing.T) {
 	}
 }
 
+func TestOldFetchLeavesOutWhatWasRedrivenToOneQueue(t *testing.T) {
+	redriven := func(sequence protocol.Sequence) []byte {
+		b := batch.NewBuilder()
+		b.ProducerID, b.ProducerEpoch, b.BaseSequence = protocol.RedriveProducer("jobs", 0, true), 0, sequence
+		b.Add(1000, nil, []byte("again"))
+		return b.Build(nil)
+	}
+	b := newBroker(t)
+	c := b.dial(t)
+	b.p0.add(t, redriven(0), records(1), redriven(1), redriven(2), records(1), redriven(3))
+	for v := range int16(batchesSince) {
+		wantOffsets(t, fetchOld(t, c, v, 0, 1000), 1, 4)
+		wantOffsets(t, fetchOld(t, c, v, 2, 80), 4)
+		wantOffsets(t, fetchOld(t, c, v, 5, 1000))
+	}
+}
+
 func TestOldFetchOfABatchBeyondTheLimit(t *testing.T) {
 	b := newBroker(t)
 	c := b.dial(t)
@@ -137,7 +154,15 @@ func TestOldFetchGoesOnWhileMemoryIsShort(t *testing.T) {
 	b := newBroker(t)
 	c := b.dialWith(t, server.Options{MemoryBudget: 64 << 10})
 	b.p0.add(t, zeros(batch.Gzip, 3, 200<<10))
-	for offset := range protocol.Offset(3) {
-		wantOffsets(t, fetchOld(t, c, 2, int64(offset), 1<<20), offset)
+	b.p1.add(t, records(1))
+	for offset := range protocol.Offset(4) {
+		first := fetchOf("t", 0, int64(offset))
+		first.PartitionMaxBytes = 1 << 20
+		got := ask[*kmsg.FetchResponse](c, 2, fetchRequest(2, first, fetchOf("t", 1, 0))).Topics[0].Partitions
+		if offset < 3 {
+			wantOffsets(t, got[0], offset)
+		} else {
+			wantOffsets(t, got[1], 0)
+		}
 	}
 }

@@ -53,7 +53,8 @@ type readSource struct {
 
 // beginPass comes before each pass over the partitions.
 func (f *fetchCall) beginPass() {
-	f.anyFromStore, f.resolvedBytes, f.full, f.memory.used = false, 0, false, 0
+	f.anyFromStore, f.resolvedBytes, f.full = false, 0, false
+	f.memory = messageMemory{held: f.memory.held}
 	if f.tiered != nil {
 		f.tiered.pending = nil
 	}

@@ -1,7 +1,7 @@
 package handlers
 
-// This file refuses the versions that are not served. OffsetCommit v0 and OffsetFetch v0 keep offsets in ZooKeeper. They
-// get UNSUPPORTED_VERSION for each partition, as from Kafka 3.9 in KRaft mode, because their clients would take a
+// This file refuses the versions that are not served. OffsetCommit v0 and OffsetFetch v0 keep offsets in ZooKeeper.
+// They get UNSUPPORTED_VERSION for each partition, as from Kafka 3.9 in KRaft mode, because their clients would take a
 // closed connection for a network fault and retry for ever.
 
 import (

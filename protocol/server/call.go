@@ -203,6 +203,27 @@ func (c *Call) returnBuildToken() {
 // memory is short, and the handler should answer at once.
 func (c *Call) Hold(n int) bool { return c.holdOfPart(n, 2) }
 
+// HoldForReply is Hold for bytes that will be in the response's buffer, where they then do not count again. It gives up
+// earlier than Hold, so that clients that are slow to read such responses leave the others room to wait.
+func (c *Call) HoldForReply(n int) bool {
+	if !c.holdOfPart(n, 4) {
+		return false
+	}
+	c.charged += int64(n)
+	return true
+}
+
+// AwaitReplyMemory is AwaitRoom for n bytes of the response's buffer. It charges them at once, so the call does not
+// keep others from building their responses, however long its own takes. Dispatch only.
+func (c *Call) AwaitReplyMemory(n int) error {
+	if err := c.AwaitRoom(); err != nil || c.buildToken == nil {
+		return err
+	}
+	c.charge(int64(n))
+	c.returnBuildToken()
+	return nil
+}
+
 // holdOfPart reserves n bytes if the budget then stays within its first 1/parts.
 func (c *Call) holdOfPart(n int, parts int64) bool {
 	if c.Conn.server == nil {
@@ -219,11 +240,15 @@ func (c *Call) holdOfPart(n int, parts int64) bool {
 // chargeReply charges the response's buffer, unless it is small. It may overdraw the budget: see AwaitRoom.
 func (c *Call) chargeReply() {
 	if more := c.Reply.memory() - c.charged; more > smallBuffer {
-		c.charged += more
-		from := c.budget()
-		c.addHeld(more, from)
-		from.Add(more)
+		c.charge(more)
 	}
+}
+
+func (c *Call) charge(n int64) {
+	c.charged += n
+	from := c.budget()
+	c.addHeld(n, from)
+	from.Add(n)
 }
 
 // budget returns where the call's memory comes from. A call keeps its budget if its connection becomes a node's.

@@ -186,6 +186,54 @@ func TestAReplyIsGivenBackToWhereItCameFrom(t *testing.T) {
 	})
 }
 
+func TestUnreadRepliesThatWereHeldLeaveRoomForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const budget, step = 16 << 20, 1 << 20 // responses get half of the budget
+		f := startMem(t, Options{MemoryBudget: budget, Dispatcher: dispatcherFunc(func(c *Call) {
+			size := 0
+			for c.HoldForReply(step) {
+				size += step
+			}
+			if size == 0 && !c.Hold(step) {
+				t.Error("there is no memory to park a call")
+			}
+			c.Reply.SetBuf(append(make([]byte, 0, size), c.Reply.Buf()...)[:max(size, len(c.Reply.Buf()))])
+			c.Done()
+		})})
+		for range 2 {
+			send(t, f.dial(), request(keyEcho, 1, "never read"))
+			synctest.Wait()
+		}
+		if used := f.clients.replies.Used(); used < budget/8 || used > budget/8+step {
+			t.Errorf("%d bytes are held", used)
+		}
+		f.shutdown()
+	})
+}
+
+func TestCallsThatHaveTheirReplyMemoryDoNotKeepOthersWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		built := make(chan struct{})
+		f := startMem(t, Options{Dispatcher: dispatcherFunc(func(c *Call) {
+			if err := c.AwaitReplyMemory(1000); err != nil {
+				t.Error(err)
+			}
+			<-built
+			c.Done()
+		})})
+		calls := cap(f.clients.buildTokens) + 1
+		for range calls {
+			send(t, f.dial(), request(keyEcho, 1, "slow"))
+		}
+		synctest.Wait()
+		if used := f.clients.replies.Used(); used != int64(calls)*1000 {
+			t.Errorf("%d calls hold %d bytes", calls, used)
+		}
+		close(built)
+		f.shutdown()
+	})
+}
+
 func TestTheEndOfANodesConnectionIsTold(t *testing.T) {
 	networks(t, func(t *testing.T, start func(Options) *fixture) {
 		type end struct {

@@ -38,7 +38,8 @@ const UnknownHighWatermark protocol.Offset = math.MaxInt64
 
 // FetchScanner reads the body of a Fetch request of version 0 to 18 in place.
 //
-//	replica_id int32 (v0–14) · max_wait_ms int32 · min_bytes int32 · max_bytes int32 (v3+) · isolation int8 (v4+) · session_id int32, session_epoch int32 (v7+)
+//	replica_id int32 (v0–14) · max_wait_ms int32 · min_bytes int32 · max_bytes int32 (v3+)
+//	isolation int8 (v4+) · session_id int32, session_epoch int32 (v7+)
 //	topics [ topic string (v0–12) or topic_id uuid (v13+)
 //	         partitions [ partition int32 · current_leader_epoch int32 (v9+) · fetch_offset int64 · last_fetched_epoch int32 (v12+) · log_start_offset int64 (v5+)
 //	                      partition_max_bytes int32 · tags: 0 replica_directory_id uuid (v17+), 1 high_watermark int64 (v18+) ] · tags ]

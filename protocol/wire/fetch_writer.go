@@ -6,7 +6,8 @@ import (
 	"ottla/protocol"
 )
 
-// FetchWriter appends the body of a Fetch response of version 0 to 18. It keeps nothing but the version: every method appends to b and returns it, and the caller keeps the order
+// FetchWriter appends the body of a Fetch response of version 0 to 18. It keeps nothing but the version: every method
+// appends to b and returns it, and the caller keeps the order
 //
 //	Begin { Topic { Partition, the records themselves, EndPartition }... EndTopic }... End
 //
@@ -14,8 +15,10 @@ import (
 //
 //	throttle_time_ms int32 (v1+) · error_code int16, session_id int32 (v7+)
 //	responses [ topic string (v0–12) or topic_id uuid (v13+)
-//	            partitions [ partition int32 · error_code int16 · high_watermark int64 · last_stable_offset int64 (v4+) · log_start_offset int64 (v5+)
-//	                         aborted_transactions (v4+) nullable [ producer_id int64 · first_offset int64 · tags ] · preferred_read_replica int32 (v11+) · records nullable bytes
+//	            partitions [ partition int32 · error_code int16 · high_watermark int64
+//	                         last_stable_offset int64 (v4+) · log_start_offset int64 (v5+)
+//	                         aborted_transactions (v4+) nullable [ producer_id int64 · first_offset int64 · tags ]
+//	                         preferred_read_replica int32 (v11+) · records nullable bytes
 //	                         tags: 0 diverging_epoch, 1 current_leader, 2 snapshot_id, protocol.AgeTag (v12+) ] · tags ]
 //	tags: 0 node_endpoints (v16+)
 type FetchWriter struct{ Version int16 }

@@ -1,4 +1,5 @@
-// sarama BROKER TOPIC COUNT joins the group TOPIC as Telegraf does by default, prints COUNT records, commits and leaves.
+// sarama BROKER TOPIC COUNT joins the group TOPIC as Telegraf does by default, prints COUNT records, commits and
+// leaves.
 package main
 
 import (
