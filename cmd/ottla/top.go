@@ -149,6 +149,13 @@ func firstRows[T any](rows []T, limit int) (shown []T, omitted int) {
 	return rows[:limit], len(rows) - limit
 }
 
+func omittedLine(rows int) string {
+	if rows == 0 {
+		return ""
+	}
+	return fmt.Sprintf("and %d more; --limit 0 shows all\n", rows)
+}
+
 // watch redraws the screen until ctx ends. Only the first reading must succeed: the command is most useful
 // while a cluster is in trouble.
 func (o *topOptions) watch(ctx context.Context, cl *kgo.Client, terminal *os.File) error {
@@ -214,10 +221,7 @@ func (o *topOptions) text(v topView) string {
 	} else if o.by != "topic" {
 		main = topTable(v.Clients, usageadmin.ClientColumns)
 	}
-	if v.Omitted > 0 {
-		main += fmt.Sprintf("and %d more; --limit 0 shows all\n", v.Omitted)
-	}
-	parts = append(parts, main)
+	parts = append(parts, main+omittedLine(v.Omitted))
 	if o.by != "topic" && len(v.Topics) > 0 {
 		parts = append(parts, topTable(v.Topics, usageadmin.TopicColumns))
 	}

@@ -93,11 +93,7 @@ func (v keysView) text() string {
 		t.rows = append(t.rows, []any{k.text(), phrase.Abbreviate(cells(k.Partitions)), fmt.Sprintf("%.0f", k.Records),
 			usageadmin.FormatShare(k.Share), usageadmin.FormatBytes(k.Bytes), usageadmin.FormatShare(k.ByteShare)})
 	}
-	text += "\n" + t.String()
-	if v.Omitted > 0 {
-		text += fmt.Sprintf("and %d more; --limit 0 shows all\n", v.Omitted)
-	}
-	return text
+	return text + "\n" + t.String() + omittedLine(v.Omitted)
 }
 
 // text is the key for a table, which quotes control characters. What is not the key's own text is in parentheses.

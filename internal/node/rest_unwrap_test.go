@@ -22,7 +22,8 @@ func TestRESTSplitsAnArrayIfTheURLSaysSo(t *testing.T) {
 		a.expect(post, "\uFEFF[ { \"a\" : 1.0 } ,\n\"\\u00e9,]\",null,[[]]]\n", "200 *")
 		a.with("Content-Encoding", "gzip").expect(post, a.gzipped(asPowerShellSaves("[7]")), "200 *")
 		a.expect("POST /topics/t/records", "[8]", "200 *")
-		a.expect("GET /topics/t/records", "", valueLines(`{"a":1.0}`, `"\"\\u00e9,]\""`, `"null"`, "[[]]", `"7"`, "[8]"))
+		a.expect("GET /topics/t/records", "",
+			valueLines(`{"a":1.0}`, `"\"\\u00e9,]\""`, `"null"`, "[[]]", `"7"`, "[8]"))
 		in := a.instance("g", "i", `"format":"binary"`)
 		in.expect("POST /subscription", `{"topics":["t"]}`, "204")
 		in.expect(longPoll, "", `200 *"value":"eyAiYSIgOiAxLjAgfQ=="*`) // with the blanks inside

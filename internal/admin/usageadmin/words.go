@@ -89,7 +89,8 @@ func (r *Row) Activity() string {
 		}
 		if e := &r.Earlier; e[report.UsedRequests] > 0 {
 			text += fmt.Sprintf(", after %s/s in, %s/s out, %s requests/s",
-				FormatBytes(e[report.UsedBytesIn]), FormatBytes(e[report.UsedBytesOut]), FormatRate(e[report.UsedRequests]))
+				FormatBytes(e[report.UsedBytesIn]), FormatBytes(e[report.UsedBytesOut]),
+				FormatRate(e[report.UsedRequests]))
 		}
 		return text
 	}
