@@ -33,7 +33,7 @@ func newGroupExplain(to *connection) *cobra.Command {
 reason for the last rebalance, and its lag. For consumer and streams groups it also shows which
 member has not yet revoked which partitions or tasks. It names an open transaction that blocks
 the group or holds its offsets, and each partition that has been stuck at one offset for a minute,
-with the command that skips the record there. --brokers may name any node of the cluster.
+with the dry run of a skip of the record there. --brokers may name any node of the cluster.
 
 Apache Kafka does not report the details of members and rebalances, so against it the command
 prints a warning, the state and the lag.`,

@@ -29,8 +29,8 @@ func newGroupSkip(to *connection) *cobra.Command {
 		Use:   "skip NAME",
 		Short: "Move a group past one record on which its consumers fail",
 		Long: `Move a group past one record, while its consumers run. They rejoin the group, and go on after
-the record. Take its topic, partition and offset from the consumer's log, or from "ottla group
-explain". Running the command again skips no further record.
+the record. Take its topic, partition and offset from the consumer's log, because a broker cannot
+know on which record a consumer fails. A second run skips no further record.
 
 If the group has not committed the records before that one, the command refuses, unless --from says
 that they may be skipped too. It prints the record, and to standard error the command that undoes
@@ -96,6 +96,7 @@ func (f *skipFlags) skip(c *cobra.Command, cl *kgo.Client, group string) error {
 	_, err = fmt.Fprintln(c.OutOrStdout(), f.summary(plan))
 	err = errors.Join(err, f.out.print(c, t))
 	if f.dryRun {
+		fmt.Fprintln(c.ErrOrStderr(), groupadmin.StuckCaution+"\nTo skip it, run the command without --dry-run.")
 		return err
 	}
 	fmt.Fprintln(c.ErrOrStderr(), plan.Reach())
@@ -122,11 +123,16 @@ func (f *skipFlags) summary(plan groupadmin.SkipPlan) string {
 // maxStuckShown bounds the stuck partitions that get a command, because each costs a fetch.
 const maxStuckShown = 10
 
+// addSkipCommands proposes dry runs, because a broker cannot know on which record a consumer fails. Skipping a good one
+// can even get the consumer going, and so hide the loss.
 func addSkipCommands(c *cobra.Command, cl *kgo.Client, r *groupadmin.GroupReport) {
 	for n, p := range r.Stuck[:min(len(r.Stuck), maxStuckShown)] {
 		tp := protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}
 		offset := groupadmin.NextRecord(c.Context(), cl, tp, p.Offset, p.Offset+p.Lag)
-		r.Stuck[n].Command = groupadmin.SkipCommand(r.Group, tp, offset, connectionFlags(c)...)
+		record := fmt.Sprintf("--topic=%s --partition=%d --offset=%d --dry-run",
+			admin.ShellQuote(p.Topic), p.Partition, offset)
+		flags := append([]string{record}, connectionFlags(c)...)
+		r.Stuck[n].Command = "ottla group skip " + admin.ShellName(r.Group, flags...)
 	}
 }
 
@@ -135,12 +141,9 @@ func writeStuck(w io.Writer, stuck []groupadmin.StuckPartition, now time.Time) {
 	for _, p := range stuck[:min(len(stuck), maxStuckShown)] {
 		fmt.Fprintf(w, "\nPartition %s is stuck at offset %d since %s, with a lag of %s.\n",
 			admin.PartitionName(p.Topic, p.Partition), p.Offset, pastTime(p.Since, now), count(p.Lag, "record"))
-		fmt.Fprintf(w, "To skip the record there, run:\n  %s\n", p.Command)
+		fmt.Fprintf(w, "To see the record there before you skip it, run:\n  %s\n", p.Command)
 	}
 	if more := len(stuck) - maxStuckShown; more > 0 {
 		fmt.Fprintf(w, "\n--output json lists %s.\n", count(int64(more), "more stuck partition"))
-	}
-	if len(stuck) > 0 {
-		fmt.Fprintln(w, "\n"+groupadmin.StuckCaution)
 	}
 }

@@ -59,7 +59,8 @@ func stuckIn(t *testing.T, address string, later time.Duration) *groupadmin.Grou
 		t.Fatal(err)
 	}
 	r := groupadmin.NewGroupReport(&lags[0], nil, time.Now())
-	if r.Coordinator, err = groupadmin.ExplainGroup(t.Context(), cl, lags[0].Coordinator.NodeID, "billing"); err != nil {
+	r.Coordinator, err = groupadmin.ExplainGroup(t.Context(), cl, lags[0].Coordinator.NodeID, "billing")
+	if err != nil {
 		t.Fatal(err)
 	}
 	unread := groupadmin.UnreadTimes{{Topic: "orders"}: time.Now().Add(-2 * time.Hour)}
@@ -87,11 +88,11 @@ func TestARunningConsumerGetsPastAPoisonRecordAndBack(t *testing.T) {
 	}
 	const skip = "group skip billing --topic=orders --partition=0 --offset=1"
 	text := formatGroup(stuckIn(t, b.address, 2*time.Minute), time.Now())
-	if !strings.Contains(text, "orders-0 is stuck at offset 1") || !strings.Contains(text, "ottla "+skip+"\n") {
+	if !strings.Contains(text, "orders-0 is stuck at offset 1") || !strings.Contains(text, skip+" --dry-run\n") {
 		t.Errorf("explain says:\n%s", text)
 	}
 
-	b.says(t, "", skip+" --dry-run", "Would skip the record at offset 1")
+	b.says(t, "", skip+" --dry-run", "Would skip the record at offset 1", `value "poison"`, "this one may be good")
 	printed := b.says(t, "", skip, `value "poison"`, "orders 0 1 2", "1 member must rejoin")
 	expect("b")
 	b.failsWith(t, skip, "already past offset 1")
@@ -147,7 +148,8 @@ func TestASkipTakesOnlyTheRecordsThatItIsTold(t *testing.T) {
 		b.failsWith(t, skip+flags, want)
 	}
 	b.failsWith(t, "group skip billing -t orders -p 1 --offset 0", "no partition 1")
-	b.says(t, "", skip+"--offset 4", `Skipped the record at offset 4`, `"poison\x1b"`, "orders 0 1 5", "cannot be reached")
+	b.says(t, "", skip+"--offset 4", `Skipped the record at offset 4`, `"poison\x1b"`, "orders 0 1 5",
+		"cannot be reached")
 	b.failsWith(t, skip+"--offset 4", "already past")
 
 	cl := testClient(t, b.address)
@@ -159,7 +161,8 @@ func TestASkipTakesOnlyTheRecordsThatItIsTold(t *testing.T) {
 	if err := groupadmin.ApplySkip(t.Context(), cl, "billing", plan); err == nil || groupadmin.MayHaveReset(err) {
 		t.Errorf("an outdated skip: %v", err)
 	}
-	if offsets, err := kadm.NewClient(cl).FetchOffsets(t.Context(), "billing"); err != nil || offsets["orders"][0].At != 9 {
+	offsets, err := kadm.NewClient(cl).FetchOffsets(t.Context(), "billing")
+	if err != nil || offsets["orders"][0].At != 9 {
 		t.Errorf("the group has %v (%v)", offsets, err)
 	}
 	b.says(t, "", "queue create jobs --topic orders")

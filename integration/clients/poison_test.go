@@ -67,7 +67,7 @@ func TestOneCommandGetsARunningGroupPastAPoisonRecord(t *testing.T) {
 		command := "group skip " + group + " --topic orders --partition 0 --offset 5"
 		switch {
 		case stuck.Offset == 5:
-			command, _, _ = strings.Cut(strings.TrimPrefix(stuck.Command, "ottla "), " --brokers")
+			command, _, _ = strings.Cut(strings.TrimPrefix(stuck.Command, "ottla "), " --dry-run")
 		case stuck.Offset < 5: // it commits after each poll
 			command += fmt.Sprint(" --from ", stuck.Offset)
 		}
@@ -156,7 +156,8 @@ func (a *poisonedApplications) consumeWithFranz(group string) error {
 				continue
 			}
 			if !crashes {
-				cl.SetOffsets(map[string]map[int32]kgo.EpochOffset{r.Topic: {0: {Epoch: r.LeaderEpoch, Offset: r.Offset}}})
+				back := kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset}
+				cl.SetOffsets(map[string]map[int32]kgo.EpochOffset{r.Topic: {0: back}})
 			}
 			time.Sleep(time.Second)
 			if crashes {

@@ -24,7 +24,7 @@ func showSkip(r *request, g groupadmin.ListedGroup) error {
 	return r.render(page{
 		Template: "group_skip", Section: "groups", Title: "Skip a record of " + tp.String(),
 		Data:     strconv.FormatInt(groupadmin.NextRecord(r.ctx, r.client, tp, offset, math.MaxInt64), 10),
-		Subtitle: groupadmin.StuckCaution,
+		Subtitle: "Take its offset from the consumer's log.",
 		Crumbs:   []crumb{{"Groups", "/console/groups"}, {g.Group, link("/console/group", "name", g.Group)}},
 	})
 }
@@ -62,7 +62,7 @@ func applySkip(r *request, g groupadmin.ListedGroup) error {
 	}
 	question := confirmation{
 		Section: "groups", Title: "Skip this record?", Button: "Skip", Cancel: link("/console/group", "name", g.Group),
-		Text: "The record at " + plan.DescribeRecord() + ".", Details: []string{plan.Reach()},
+		Text: "The record at " + plan.DescribeRecord() + ".", Details: []string{groupadmin.StuckCaution, plan.Reach()},
 	}
 	notice := fmt.Sprintf("Skipped the record at offset %d.", plan.Record.Offset)
 	if preceding := plan.Preceding(); preceding != "" {

@@ -210,8 +210,9 @@ func describeForReset(ctx context.Context, cl *kgo.Client, group string) (plan R
 	}
 	plan.Members, plan.exists = len(members), err == nil
 	if plan.Members > 0 && (plan.IsQueue || HasOtherProtocol(d.ProtocolType)) {
-		return plan, fmt.Errorf("cannot reset the offsets of group %s: it has %s (state %s); stop its consumers first, "+
-			"or they would overwrite the new offsets", group, admin.Quantity(len(members), "active member"), state)
+		return plan, fmt.Errorf("cannot reset the offsets of group %s: it has %s (state %s); stop its consumers "+
+			"first, or they would overwrite the new offsets",
+			group, admin.Quantity(len(members), "active member"), state)
 	}
 	return plan, nil
 }

@@ -39,7 +39,7 @@ func PlanSkip(
 	name := protocol.Printable(group)
 	switch {
 	case reset.IsQueue:
-		return SkipPlan{}, fmt.Errorf("group %s is a queue, which gives up a record by itself at its delivery limit", name)
+		return SkipPlan{}, fmt.Errorf("group %s is a queue, which gives up a record at its delivery limit", name)
 	case !reset.exists:
 		return SkipPlan{}, fmt.Errorf(`group %s does not exist: check the name with "ottla group list"`, name)
 	}
@@ -79,8 +79,8 @@ func PlanSkip(
 	return p, nil
 }
 
-// NextRecord advances an offset past markers, aborted records and gaps, but not beyond limit. It stops at what it cannot
-// read, and at an open transaction.
+// NextRecord advances an offset past markers, aborted records and gaps, but not beyond limit. It stops at what it
+// cannot read, and at an open transaction.
 func NextRecord(ctx context.Context, cl *kgo.Client, tp protocol.TopicPartition, from, limit int64) int64 {
 	for from < limit {
 		next := SkipEmpty(ctx, cl, tp.Topic, tp.Partition, from, true)
@@ -129,10 +129,4 @@ func ApplySkip(ctx context.Context, cl *kgo.Client, group string, p SkipPlan) er
 	offsetreset.SetInt64(&req.Topics[0].Partitions[0].UnknownTags, offsetreset.ExpectedTag, p.Committed)
 	err := sendReset(ctx, cl, req, `stop its consumers, and use "ottla group reset-offsets"`)
 	return admin.Needs(err, "read", "topic", p.Record.Topic)
-}
-
-// SkipCommand returns the shell command that skips a record. flags say how to reach the cluster.
-func SkipCommand(group string, tp protocol.TopicPartition, offset int64, flags ...string) string {
-	record := fmt.Sprintf("--topic=%s --partition=%d --offset=%d", admin.ShellQuote(tp.Topic), tp.Partition, offset)
-	return "ottla group skip " + admin.ShellName(group, append([]string{record}, flags...)...)
 }

@@ -25,8 +25,8 @@ const (
 )
 
 // StuckCaution goes with every offer to skip the record at a committed offset.
-const StuckCaution = "Compare the offset with the consumer's log first. A consumer that commits after each poll may " +
-	"be failing on a later record, and librdkafka with automatic commits on the previous one."
+const StuckCaution = "Skip a record only if the consumer's log names it, because this one may be good. The consumer " +
+	"may be slow, or fail on a later record, on the previous one (with librdkafka's automatic commits), or on all."
 
 // StuckPartition is a partition in which a running group does not advance, although records wait.
 type StuckPartition struct {
@@ -35,7 +35,7 @@ type StuckPartition struct {
 	Offset    int64     `json:"offset"` // the committed one
 	Lag       int64     `json:"lag"`
 	Since     time.Time `json:"since"`
-	// Command skips the first record from Offset on. The caller fills it in.
+	// Command is the dry run of a skip of the first record from Offset on. The caller fills it in.
 	Command string `json:"command,omitempty"`
 }
 
