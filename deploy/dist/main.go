@@ -57,7 +57,7 @@ func (r release) run(platforms []string, rootOnly bool) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(r.stage)) }()
 	steps := []func(platform) error{r.stageFiles, r.writeArchive, r.writePackages, r.writeImage,
-		r.writeWheel, r.writeNPMPackage}
+		r.writeWheel, r.stageNPMFiles}
 	if rootOnly {
 		steps = []func(platform) error{r.stageFiles, r.writeRootFS}
 	} else if err := findJavaTools(); err != nil {
@@ -75,6 +75,9 @@ func (r release) run(platforms []string, rootOnly bool) (err error) {
 	}
 	if rootOnly {
 		return nil
+	}
+	if err := r.writeNPMPackage(); err != nil {
+		return fmt.Errorf("npm package: %w", err)
 	}
 	return r.writeChecksums()
 }
