@@ -87,8 +87,9 @@ func (n *Node) listen(ctx context.Context) error {
 	n.gate.self = n.self
 	v := n.static()
 	frame := int(v.Int("socket.request.max.bytes"))
+	dispatcher, batching := n.dispatcher(ctx)
 	n.server = server.New(server.Options{
-		Dispatcher: n.gate, Flusher: n.gate, ReadBatching: n.gate,
+		Dispatcher: dispatcher, Flusher: n.gate, ReadBatching: batching,
 		ConnectDelay: n.gate.connectDelay, PeerEnded: n.gate.peerEnded,
 		MaxFrame: handlers.MaxFrame(frame), MaxPeerFrame: handlers.MaxPeerFrame(frame), Oversized: n.gate.oversized,
 		MemoryBudget: v.Int("ottla.memory.budget.bytes"), MaxPeers: n.budgets.Descriptors.Peers,

@@ -1,0 +1,140 @@
+// Package verbs has the commands of a throw-away cluster that need a Kafka client. A node runs them with all rights,
+// whatever login its listeners ask for.
+package verbs
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
+	"ottla/internal/admin/apply"
+	"ottla/internal/base/async"
+	"ottla/internal/base/local"
+	"ottla/internal/base/retry"
+)
+
+const (
+	defaultTimeout = 30 * time.Second
+	pollTime       = 5 * time.Millisecond
+	// nodeTimeout is how long a command waits for one node, which the test may have paused or cut off.
+	nodeTimeout = time.Second
+)
+
+// Answer has the fields of a command's answer.
+type Answer = map[string]any
+
+// command has the fields of all verbs.
+type command struct {
+	Do              string `json:"do"`
+	Topic           string `json:"topic"`
+	Partition       int32  `json:"partition"`
+	Group           string `json:"group"`
+	TransactionalID string `json:"transactional_id"`
+	To              int32  `json:"to"`
+	Count           int    `json:"count"`
+	TimeoutMs       int64  `json:"timeout_ms"`
+}
+
+// session runs one command.
+type session struct {
+	command
+	access  local.Admin
+	cl      *kgo.Client
+	adm     *kadm.Client
+	applied *apply.File
+}
+
+var verbs = map[string]func(*session, context.Context) (Answer, error){
+	"move_leader": (*session).moveLeader, "move_coordinator": (*session).moveCoordinator,
+	"rebalance": (*session).rebalance, "fence": (*session).fence, "records": (*session).records,
+	"await_caught_up": (*session).awaitCaughtUp, "reset": (*session).reset,
+}
+
+// Has reports whether Run knows a verb.
+func Has(do string) bool { return verbs[do] != nil }
+
+// Run executes a line of JSON. applied is the file of --apply, or nil.
+func Run(ctx context.Context, access local.Admin, applied *apply.File, line []byte) (Answer, error) {
+	s := session{access: access, applied: applied}
+	decoder := json.NewDecoder(bytes.NewReader(line))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&s.command); err != nil {
+		return nil, fmt.Errorf("the command is malformed: %w", err)
+	}
+	if !Has(s.Do) {
+		return nil, fmt.Errorf("there is no command %.40q", s.Do)
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(s.TimeoutMs)*time.Millisecond, defaultTimeout))
+	defer cancel()
+	cl, err := s.newClient(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	s.cl, s.adm = cl, kadm.NewClient(cl)
+	answer, err := verbs[s.Do](&s, ctx)
+	if answer == nil {
+		answer = Answer{}
+	}
+	return answer, admin.Plain(err)
+}
+
+func (s *session) newClient(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(opts, kgo.SeedBrokers(s.access.Seeds()...), kgo.Dialer(s.access.Dial),
+		kgo.WithContext(ctx), kgo.ClientID("ottla-throwaway"), kgo.DisableClientMetrics(),
+		kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 4 * pollTime }))...)
+}
+
+// until repeats a check until it passes. When the time is over, it returns the last failure that was not due to that.
+func until(ctx context.Context, check func() error) error {
+	var last error
+	for {
+		err := check()
+		if err == nil {
+			return nil
+		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
+		if !retry.Sleep(ctx, pollTime) {
+			return fmt.Errorf("timed out: %w", last)
+		}
+	}
+}
+
+// awaitNodes waits until each node's metadata passes a test, so that the test's next request sees the change. It
+// passes over a node that does not get there soon, because the test may have stopped it.
+func (s *session) awaitNodes(ctx context.Context, isCurrent func(kmsg.MetadataResponseTopic) bool) error {
+	cluster, err := s.adm.BrokerMetadata(ctx)
+	async.Each(cluster.Brokers, func(_ int, b kadm.BrokerDetail) {
+		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		defer cancel()
+		for {
+			resp, err := async.Run(ctx, func() (*kmsg.MetadataResponse, error) {
+				return kmsg.NewPtrMetadataRequest().RequestWith(ctx, s.cl.Broker(int(b.NodeID)))
+			})
+			isOutdated := func(t kmsg.MetadataResponseTopic) bool { return !isCurrent(t) }
+			if err != nil || !slices.ContainsFunc(resp.Topics, isOutdated) || !retry.Sleep(ctx, time.Millisecond) {
+				return
+			}
+		}
+	})
+	return err
+}
+
+func need(value, field string) error {
+	if value == "" {
+		return errors.New("the command needs a " + field)
+	}
+	return nil
+}
