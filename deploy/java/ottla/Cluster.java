@@ -1,163 +1,195 @@
 package ottla;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-import static java.util.concurrent.TimeUnit.SECONDS;
+import static ottla.Option.group;
+import static ottla.Option.node;
+import static ottla.Option.request;
+import static ottla.Option.topic;
 
-import java.io.BufferedReader;
-import java.io.IOException;
-import java.io.PrintStream;
-import java.io.UncheckedIOException;
 import java.nio.file.Path;
-import java.util.ArrayList;
+import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
-import java.util.concurrent.BlockingQueue;
-import java.util.concurrent.LinkedBlockingQueue;
-import java.util.function.Consumer;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
+import java.util.Map;
+import java.util.Optional;
 
 /**
  * A running throwaway Kafka cluster, which is a process of {@code ottla serve --throwaway}. It ends with
  * {@link #close} or with the JVM. A call that ottla refuses or does not answer throws IllegalStateException.
  */
 public final class Cluster implements AutoCloseable {
-    /** Limits the start and each later call. */
-    private static final long TIMEOUT_SECONDS = Long.getLong("ottla.timeout.seconds", 60);
-    private static final int KEPT_WARNING_CHARS = 4000;
-    /** Such a value goes through the environment, because the binary refuses a secret among its arguments. */
-    private static final Pattern MAY_BE_SECRET = Pattern.compile(
-        "^[^=]*(password|passphrase|secret|token|credentials?|key|jaas\\.config|users)=|://.*[@?]");
+    private static final Option DEFAULT_WAIT = Option.timeout(Duration.ofSeconds(30));
 
-    private final BlockingQueue<String> answers = new LinkedBlockingQueue<>(); // an empty one is the end
-    private final Process process;
-    private final PrintStream commands;
-    private final Thread warningReader;
-    private final String ready;
-    private volatile String warnings = "";
+    private final Child child;
 
     /**
      * Starts the nodes, whose ids count from 1, and waits until they serve clients. The flags are those of
-     * {@code ottla serve}, such as {@code --set=num.partitions=3} and {@code --apply=topics.yaml}.
+     * {@code ottla serve}, such as {@code --secure}, {@code --set=num.partitions=3} and {@code --apply=topics.yaml}.
      */
     public Cluster(int nodes, String... flags) {
-        try {
-            List<String> command = new ArrayList<>(
-                List.of(Binary.path().toString(), "serve", "--throwaway", "--nodes=" + nodes));
-            ProcessBuilder builder = new ProcessBuilder(command);
-            for (String flag : flags) {
-                String setting = flag.replaceFirst("^--set=", "");
-                if (!setting.startsWith("-") && setting.contains("=") && !setting.contains("${")
-                        && MAY_BE_SECRET.matcher(setting).find()) {
-                    String value = setting.split("=", 2)[1], variable = "SECRET_SETTING_" + command.size();
-                    builder.environment().put(variable, value);
-                    flag = flag.substring(0, flag.length() - value.length()) + "${env:" + variable + "}";
-                }
-                command.add(flag);
-            }
-            process = builder.command(command).start();
-        } catch (IOException e) {
-            throw new UncheckedIOException("ottla: start: " + e.getMessage(), e);
-        }
-        commands = new PrintStream(process.getOutputStream(), true, UTF_8);
-        readLines(process.inputReader(UTF_8), answers::add, () -> answers.add(""));
-        warningReader = readLines(process.errorReader(UTF_8), this::warn, () -> { });
-        ready = answer("start");
+        child = new Child(nodes, flags);
     }
 
     /** Returns the nodes' Kafka addresses, in the order of their ids and separated by commas. */
     public String bootstrapServers() {
-        return field(ready, "bootstrap_servers");
+        return child.ready().text("bootstrap_servers");
     }
 
     /** Returns HOST:PORT of the first node's console, REST API and schema registry. */
     public String http() {
-        return field(ready, "http");
+        return child.ready().text("http");
+    }
+
+    /** Returns the value for schema.registry.url. */
+    public String registryUrl() {
+        return child.ready().text("registry_url");
     }
 
     /** Returns the temporary directory. */
     public Path data() {
-        return Path.of(field(ready, "data"));
+        return Path.of(child.ready().text("data"));
+    }
+
+    /** Returns a new, modifiable map with the addresses and the login, for Kafka's Java clients. */
+    public Map<String, Object> clientSettings() {
+        return new HashMap<>(child.ready().object("client_settings").object("java").fields());
+    }
+
+    /** Returns the certificate authority and the super user, if the cluster is secured. */
+    public Optional<Security> security() {
+        return Optional.ofNullable(child.ready().object("security")).map(s ->
+            new Security(Path.of(s.text("ca_file")), s.text("mechanism"), s.text("username"), s.text("password")));
     }
 
     /** Ends a node as a crash would. Its data stays. */
     public void kill(int id) {
-        command("kill " + id);
+        child.command("kill", List.of(node(id)));
     }
 
     /** Starts a node again on its old ports. If a majority runs, it waits until the node is in sync. */
     public void restart(int id) {
-        command("restart " + id);
+        child.command("restart", List.of(node(id)));
+    }
+
+    /** Answers a request, such as "Produce", with an error, such as "NOT_ENOUGH_REPLICAS". */
+    public Fault fail(String request, String error, Option... scope) {
+        return new Fault("fail", List.of(request(request), new Option("error", error)), scope);
+    }
+
+    /** Makes responses come that much later. */
+    public Fault delay(Duration by, Option... scope) {
+        return new Fault("delay", List.of(new Option("ms", by.toMillis())), scope);
+    }
+
+    /** Does a request's work, and then closes the connection without a response. */
+    public Fault loseResponse(String request, Option... scope) {
+        return new Fault("lose_response", List.of(request(request)), scope);
+    }
+
+    /** Closes the connection when a request arrives, without doing its work. */
+    public Fault disconnect(Option... scope) {
+        return new Fault("disconnect", List.of(), scope);
+    }
+
+    /** Freezes a node, as a long pause for garbage collection would. */
+    public Fault pause(int id) {
+        return new Fault("pause", List.of(node(id)));
+    }
+
+    /** Separates a node from all others, or from one {@link Option#other}. Clients still reach it. */
+    public Fault cut(int id, Option... options) {
+        return new Fault("cut", List.of(node(id)), options);
+    }
+
+    /** Gives a partition another leader, and returns that node. */
+    public int moveLeader(String topic, int partition, Option... options) {
+        return (int) child.command("move_leader", List.of(topic(topic), Option.partition(partition)), options)
+            .number("node");
+    }
+
+    /** Gives an {@link Option#group} or {@link Option#transactionalId} another coordinator, and returns that node. */
+    public int moveCoordinator(Option of, Option... options) {
+        return (int) child.command("move_coordinator", List.of(of), options).number("node");
+    }
+
+    /** Makes a group's members lose their partitions and rejoin, at their next heartbeat. */
+    public void rebalance(String group) {
+        child.command("rebalance", List.of(group(group)));
+    }
+
+    /** Fences a transactional producer, and aborts its open transaction. */
+    public void fence(String transactionalId) {
+        child.command("fence", List.of(Option.transactionalId(transactionalId)));
+    }
+
+    /** Returns a topic's committed records, by partition and offset. It takes a count and a timeout. */
+    public List<StoredRecord> records(String topic, Option... options) {
+        return child.command("records", List.of(topic(topic), DEFAULT_WAIT), options).objects("records").stream()
+            .map(r -> new StoredRecord((int) r.number("partition"), r.number("offset"), r.number("timestamp"),
+                r.bytes("key"), r.bytes("value"),
+                r.objects("headers").stream().map(h -> new Header(h.text("key"), h.bytes("value"))).toList()))
+            .toList();
+    }
+
+    /** Waits until a group or queue has committed all that its topics have. It takes a timeout. */
+    public void awaitCaughtUp(String group, Option... options) {
+        child.command("await_caught_up", List.of(group(group), DEFAULT_WAIT), options);
+    }
+
+    /**
+     * Ends all faults, restarts killed nodes, and deletes topics, groups and schemas. What {@code --apply} made is
+     * there again, empty.
+     */
+    public void reset() {
+        child.command("reset", List.of());
     }
 
     /** Stops the nodes and removes their data. Further calls do nothing. */
     @Override
     public void close() {
-        process.toHandle().destroy(); // Process.destroy would also close the pipes, and lose the last warnings
-        try {
-            if (!process.waitFor(TIMEOUT_SECONDS, SECONDS)) {
-                process.destroyForcibly();
-                throw new IllegalStateException("ottla did not stop in " + TIMEOUT_SECONDS + " s, and was killed");
-            }
-            SECONDS.timedJoin(warningReader, TIMEOUT_SECONDS);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt(); // ottla has the signal, and cleans up by itself
+        child.close();
+    }
+
+    boolean isAlive() {
+        return child.isAlive();
+    }
+
+    /** A fault that is in force until it is closed, or for its {@link Option#times}. */
+    public final class Fault implements AutoCloseable {
+        private final List<Option> id;
+
+        private Fault(String verb, List<Option> arguments, Option... options) {
+            id = List.of(new Option("id", child.command(verb, arguments, options).number("id")));
+        }
+
+        /** Returns how often the fault has struck, also after its end. */
+        public int strikes() {
+            return (int) child.command("strikes", id).number("strikes");
+        }
+
+        /** Ends the fault, and returns its strikes. It may be repeated. */
+        public int end() {
+            return (int) child.command("end", id).number("strikes");
+        }
+
+        @Override
+        public void close() {
+            end();
         }
     }
 
-    private synchronized void command(String line) {
-        if (!process.isAlive()) {
-            throw new IllegalStateException("ottla: " + line + ": the cluster has stopped");
-        }
-        commands.println(line); // if that fails, answer reports how the process ended
-        String answer = answer(line);
-        if (answer.contains("\"error\":")) {
-            throw new IllegalStateException("ottla: " + line + ": " + field(answer, "error"));
+    /** The certificate authority, as a PEM file, and the super user of a secured cluster. */
+    public record Security(Path caFile, String mechanism, String username, String password) { }
+
+    /** A committed record. The timestamp is in Unix milliseconds. The key and the value may be null. */
+    public record StoredRecord(int partition, long offset, long timestamp, byte[] key, byte[] value,
+            List<Header> headers) {
+        /** Returns the value as UTF-8 text, or null. */
+        public String text() {
+            return value == null ? null : new String(value, UTF_8);
         }
     }
 
-    /** Returns the next answer. Without one it stops the cluster: a late answer would go to the next command. */
-    private String answer(String action) {
-        String line;
-        try {
-            line = answers.poll(TIMEOUT_SECONDS, SECONDS);
-        } catch (InterruptedException e) {
-            close();
-            Thread.currentThread().interrupt();
-            throw new IllegalStateException("ottla: " + action + ": interrupted", e);
-        }
-        if (line != null && !line.isEmpty()) {
-            return line;
-        }
-        close();
-        String cause = line == null ? "no answer in " + TIMEOUT_SECONDS + " s" : "exit status " + process.exitValue();
-        throw new IllegalStateException(("ottla: " + action + ": " + cause + "\n" + warnings).strip());
-    }
-
-    private void warn(String line) {
-        String all = warnings + line + "\n";
-        warnings = all.substring(Math.max(0, all.length() - KEPT_WARNING_CHARS));
-        System.err.println(line);
-    }
-
-    private Thread readLines(BufferedReader reader, Consumer<String> each, Runnable atEnd) {
-        return Thread.ofPlatform().name("ottla-output").daemon().start(() -> {
-            try (reader) {
-                reader.lines().forEach(each);
-            } catch (IOException | UncheckedIOException e) {
-                warn("cannot read ottla's output: " + e.getMessage());
-            }
-            atEnd.run();
-        });
-    }
-
-    /** Returns the first string with that name in a line of ottla's JSON. The JDK has no parser. */
-    private static String field(String json, String name) {
-        Matcher found = Pattern.compile("\"" + name + "\":\"((?:[^\"\\\\]++|\\\\.)*+)\"").matcher(json);
-        if (!found.find()) {
-            throw new IllegalStateException("ottla's answer has no " + name + ": " + json);
-        }
-        return Pattern.compile("\\\\(?:u(\\p{XDigit}{4})|([\"\\\\]))").matcher(found.group(1)).replaceAll(escape ->
-            Matcher.quoteReplacement(
-                escape.group(1) == null ? escape.group(2) : Character.toString(Integer.parseInt(escape.group(1), 16))));
-    }
+    /** A header of a record. The value may be null. */
+    public record Header(String key, byte[] value) { }
 }
