@@ -51,8 +51,8 @@ install: $(if $(and $(SUDO_USER),$(wildcard bin/ottla)),$(if $(VERSION)$(TAGS)$(
 uninstall:
 	rm -f "$(BINDIR)/ottla"
 
-# Writes archives, deb and rpm packages, OCI images, wheels, npm packages, jars (which need a JDK and Maven) and their
-# checksums into DIST. Files get the commit's time.
+# Writes archives, deb and rpm packages, OCI images, wheels, npm packages, jars (which need a JDK and Maven), Go
+# modules and their checksums into DIST. Files get the commit's time.
 DIST = dist
 DIST_PLATFORMS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 DIST_TOOL = $(GO) run ./deploy/dist -ldflags "$(STAMP)" -time $(or $(word 2,$(subst :, ,$(GIT_COMMIT))),0)
@@ -109,8 +109,8 @@ lint:
 	$(GO) vet -tags sabotage ./log/sabotage
 	$(GO) tool staticcheck -tags $(SUITE_TAGS) ./...
 
-# Ruff, mypy, Biome, tsc, javac and Checkstyle over the wheel, the npm package and the jar (needs Python, npm, a JDK
-# and Maven).
+# Ruff, mypy, Biome, tsc, javac, Checkstyle, vet and staticcheck over the packages for test suites (needs Python, npm, a
+# JDK and Maven).
 lint-packages:
 	.ci/lint-packages
 

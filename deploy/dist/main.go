@@ -1,5 +1,6 @@
-// Command dist builds the release files: archives, deb and rpm packages, OCI images, wheels, npm packages, jars and
-// their checksums. `make dist` runs it from the repository's root. The same commit, Go and JDK give the same bytes.
+// Command dist builds the release files: archives, deb and rpm packages, OCI images, wheels, npm packages, jars, Go
+// modules and their checksums. `make dist` runs it from the repository's root. The same commit, Go and JDK give the
+// same bytes.
 package main
 
 import (
@@ -57,7 +58,7 @@ func (r release) run(platforms []string, rootOnly bool) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(r.stage)) }()
 	steps := []func(platform) error{r.stageFiles, r.writeArchive, r.writePackages, r.writeImage,
-		r.writeWheel, r.stageNPMFiles}
+		r.writeWheel, r.stageNPMFiles, r.writeGoModule}
 	if rootOnly {
 		steps = []func(platform) error{r.stageFiles, r.writeRootFS}
 	} else if err := findJavaTools(); err != nil {

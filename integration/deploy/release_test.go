@@ -41,8 +41,8 @@ func TestRelease(t *testing.T) {
 		}
 		return found[0]
 	}
-	if out := mustRun(t, "sh", "-c", `cd "$0" && sha256sum -c SHA256SUMS`, dist); strings.Count(out, ": OK") != 7 {
-		t.Errorf("want checksums of seven files:\n%s", out)
+	if out := mustRun(t, "sh", "-c", `cd "$0" && sha256sum -c SHA256SUMS`, dist); strings.Count(out, ": OK") != 8 {
+		t.Errorf("want checksums of eight files:\n%s", out)
 	}
 	for _, c := range []struct {
 		name, extension string
