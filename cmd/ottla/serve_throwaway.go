@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"os"
 	"os/signal"
@@ -22,8 +23,10 @@ import (
 
 	"ottla"
 	"ottla/internal/admin/apply"
+	"ottla/internal/base/bootstrap"
 	"ottla/internal/base/local"
 	"ottla/internal/throwaway"
+	"ottla/internal/throwaway/fault"
 )
 
 // maxThrowawayNodes keeps every node a voter, on which the answer to "restart" relies.
@@ -33,6 +36,8 @@ const maxThrowawayNodes = 3
 type throwawayFlags struct {
 	on       bool
 	nodes    int
+	secure   bool
+	port     int
 	memberOf int // see throwaway.MemberFlag
 }
 
@@ -41,7 +46,11 @@ func (t *throwawayFlags) add(c *cobra.Command) {
 		"for tests: use free loopback ports and a temporary directory, never sync, print the addresses as JSON, "+
 			"and end with the parent process")
 	c.Flags().IntVar(&t.nodes, "nodes", 0,
-		"with --throwaway, run `N` nodes (1 to 3), and take \"kill ID\" and \"restart ID\" on standard input")
+		"with --throwaway, run `N` nodes (1 to 3), and take commands such as \"kill ID\" on standard input")
+	c.Flags().BoolVar(&t.secure, "secure", false,
+		"with --nodes, turn on TLS, SCRAM and ACLs, and print the settings of a super user")
+	c.Flags().IntVar(&t.port, "port", 0,
+		"with --nodes, the first node's `PORT` for Kafka clients; the other nodes take the next ones (default: free ports)")
 	c.Flags().IntVar(&t.memberOf, throwaway.MemberFlag, 0, "")
 	c.Flags().Lookup(throwaway.MemberFlag).Hidden = true
 }
@@ -50,12 +59,15 @@ func (t *throwawayFlags) add(c *cobra.Command) {
 func (t *throwawayFlags) check(c *cobra.Command) (err error) {
 	mode, allowed := "--throwaway", []string{"throwaway", "data", "config", "set", "apply", "log-level", "log-json"}
 	switch hasNodes := c.Flags().Changed("nodes"); {
+	case !hasNodes && (c.Flags().Changed("secure") || c.Flags().Changed("port")):
+		return usageErrorf(c, "--secure and --port need --throwaway and --nodes; "+
+			`other nodes take --listen, and the files of "ottla security init"`)
 	case !t.on:
 		return usageErrorf(c, "--nodes needs --throwaway")
 	case hasNodes && (t.nodes < 1 || t.nodes > maxThrowawayNodes):
 		return usageErrorf(c, "invalid --nodes %d: use 1 to %d", t.nodes, maxThrowawayNodes)
 	case hasNodes:
-		mode, allowed = "--nodes", append(allowed, "nodes")
+		mode, allowed = "--nodes", append(allowed, "nodes", "secure", "port", "advertise")
 	default:
 		allowed = append(allowed, "listen", "advertise", "http", "node-id", "registry")
 	}
@@ -125,7 +137,14 @@ func (f *serveFlags) runThrowawayNode(c *cobra.Command, wanted *apply.File, pare
 	if err != nil {
 		return err
 	}
-	if !isMember {
+	if isMember {
+		properties, err := throwaway.MemberProperties(f.node.Data)
+		if err != nil {
+			return err
+		}
+		maps.Copy(f.node.Properties, properties)
+		c.SetContext(fault.Intercepted(bootstrap.Throwaway(c.Context()), dir.Path, int(f.nodeID)))
+	} else {
 		f.node.Data = filepath.Join(dir.Path, "node")
 	}
 	if f.node.Listen == "" && f.node.Properties["listeners"] == "" {
@@ -134,13 +153,22 @@ func (f *serveFlags) runThrowawayNode(c *cobra.Command, wanted *apply.File, pare
 	if !c.Flags().Changed("http") {
 		f.node.HTTP = "127.0.0.1:0"
 	}
-	if f.throwaway.memberOf != 0 && len(f.node.Join) == 0 {
-		listenAsOnRandomPort(&f.node)
-	}
 	f.node.FS, f.drain = throwaway.UnsyncedFS(), time.Second
 	err = f.serve(c, wanted, func(n *ottla.Node) error {
-		if access, err := local.AdminOf(n); wanted != nil && (err != nil || access.Unapplied.Load()) {
+		access, err := local.AdminOf(n)
+		if wanted != nil && (err != nil || access.Unapplied.Load()) {
 			return errors.New("cannot apply the file of --apply: it is refused, or needs more nodes")
+		}
+		if isMember && err != nil {
+			return err
+		}
+		if isMember { // the parent asks nothing before it has read the addresses
+			go func() {
+				member := throwaway.Member{ID: f.nodeID, Admin: access, Applied: wanted}
+				if err := member.Serve(c.Context(), c.InOrStdin(), c.OutOrStdout()); err != nil && os.Getppid() == parent {
+					n.Logger.Error("cannot answer the parent process", "error", err)
+				}
+			}()
 		}
 		return json.NewEncoder(c.OutOrStdout()).Encode(throwaway.AddressesOf(dir.Path, addressesOf(n)))
 	})
@@ -151,16 +179,6 @@ func (f *serveFlags) runThrowawayNode(c *cobra.Command, wanted *apply.File, pare
 		err = errors.Join(err, dir.Remove())
 	}
 	return err
-}
-
-// listenAsOnRandomPort tells a node that its port is random, as it is when the parent has reserved it. On a fixed port,
-// an empty node holds the first writes, so that a cluster that expects it there can claim it.
-func listenAsOnRandomPort(node *ottla.Config) {
-	reserved := node.Listen
-	node.Listen = reserved[:strings.LastIndex(reserved, ":")+1] + "0" // the host decides what the node advertises
-	node.ListenFunc = func(ctx context.Context, network, _ string) (net.Listener, error) {
-		return new(net.ListenConfig).Listen(ctx, network, reserved)
-	}
 }
 
 func addressesOf(n *ottla.Node) throwaway.NodeAddresses {
@@ -176,27 +194,22 @@ func addressesOf(n *ottla.Node) throwaway.NodeAddresses {
 }
 
 func (f *serveFlags) runThrowawayCluster(c *cobra.Command) (err error) {
-	for _, name := range []string{"listeners", "advertised.listeners", "node.id", "broker.id", "ottla.registry.address"} {
-		if _, isSet := f.node.Properties[name]; isSet {
-			return fmt.Errorf("--nodes chooses each node's id and ports, so remove the setting %s", name)
-		}
-	}
-	if err := local.Check(c.Context(), f.node, f.applyFile != ""); err != nil { // its warnings are printed only once
-		return err
+	if f.applyFile == "-" || f.applyFile == "/dev/stdin" {
+		return errors.New("--nodes reads commands on standard input, so --apply needs a file")
 	}
 	if !c.Flags().Changed("log-level") {
 		f.logLevel = "error" // a test that kills a node expects that the others miss it
 	}
 	o := throwaway.Options{
 		Parent: f.node.Data, Nodes: make([]throwaway.NodeAddresses, f.throwaway.nodes), Log: stderr,
-		Args: []string{"--log-level", f.logLevel, fmt.Sprint("--log-json=", f.logJSON)},
+		Args:       []string{"--log-level", f.logLevel, fmt.Sprint("--log-json=", f.logJSON)},
+		Properties: f.node.Properties, Port: f.throwaway.port, Secure: f.throwaway.secure,
 	}
-	for flag, values := range map[string][]string{"--set": f.set, "--config": {f.file}, "--apply": {f.applyFile}} {
-		for _, value := range values {
-			if value != "" {
-				o.Args = append(o.Args, flag, value)
-			}
-		}
+	if f.node.Advertise != "" {
+		o.Advertise = strings.Split(strings.ReplaceAll(f.node.Advertise, " ", ""), ",")
+	}
+	if f.applyFile != "" {
+		o.Args = append(o.Args, "--apply", f.applyFile)
 	}
 	if o.Binary, err = ownBinary(); err != nil {
 		return err
@@ -207,6 +220,10 @@ func (f *serveFlags) runThrowawayCluster(c *cobra.Command) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
+	f.node.Properties, f.node.Advertise = cluster.Nodes[0].Properties, ""
+	if err := local.Check(c.Context(), f.node, true); err != nil { // its warnings are printed only once
+		return err
+	}
 	if err := cluster.Start(c.Context()); err != nil {
 		if c.Context().Err() != nil {
 			return nil

@@ -125,6 +125,10 @@ func (d *Discovery) announce(cluster string) {
 func (d *Discovery) join(ctx context.Context) error {
 	d.began = time.Now()
 	d.o.Logger.Info("looking for a cluster to join", "addresses", d.seeds)
+	delay := joinDelay
+	if bootstrap.IsThrowaway(ctx) { // its seeds are on this machine, and a test waits
+		delay /= 10
+	}
 	for reminder := time.Now(); ; {
 		joined, err := d.joinRound(ctx)
 		if joined || err != nil {
@@ -134,7 +138,7 @@ func (d *Discovery) join(ctx context.Context) error {
 			reminder = time.Now()
 			d.logWaiting()
 		}
-		if !retry.Sleep(ctx, joinDelay) {
+		if !retry.Sleep(ctx, delay) {
 			if d.existing != "" {
 				return fmt.Errorf("cluster %s has not admitted this node: %w", d.existing, ctx.Err())
 			}
@@ -305,6 +309,9 @@ func (d *Discovery) bootstrap(ctx context.Context, answers []bootstrap.Answer) (
 // mayBootstrap reports whether no existing cluster claims this founder's address. It first gives running
 // nodes that the list does not name the time to call.
 func (d *Discovery) mayBootstrap(ctx context.Context) bool {
+	if bootstrap.IsThrowaway(ctx) {
+		return true
+	}
 	return retry.Sleep(ctx, bootstrap.FounderListenTime-time.Since(d.began)) && d.self.currentClaim() == nil
 }
 

@@ -158,7 +158,7 @@ func securedProperties(t *testing.T) map[string]string {
 	}
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

@@ -90,7 +90,7 @@ func supervise(ctx context.Context, n *throwaway.Node, o Options) error {
 		if !retry.Sleep(ctx, o.Downtime) {
 			return nil
 		}
-		if _, err := n.Launch(); err != nil {
+		if err := n.Launch(); err != nil {
 			return err
 		}
 		o.Out.Printf("Node %d is starting again, as process %d.", n.ID, n.Process().Pid)

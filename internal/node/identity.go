@@ -33,7 +33,7 @@ type identity struct {
 }
 
 // identify reads the node's identity from its log directories, and changes nothing in them.
-func (n *Node) identify(context.Context) error {
+func (n *Node) identify(ctx context.Context) error {
 	formatted, err := n.readMeta()
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func (n *Node) identify(context.Context) error {
 			return err
 		}
 	}
-	if (!n.formatted || n.preformatted) && len(n.seeds.Addresses) == 0 {
+	if (!n.formatted || n.preformatted) && len(n.seeds.Addresses) == 0 && !bootstrap.IsThrowaway(ctx) {
 		n.precaution = bootstrap.Precautions(!strings.HasSuffix(n.Listen, ":0"), !n.formatted && n.admitsOtherNodes())
 	}
 	return n.loadSecret()

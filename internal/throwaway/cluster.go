@@ -1,25 +1,30 @@
 package throwaway
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"ottla/internal/base/async"
+	"ottla/internal/throwaway/fault"
 )
 
 // MemberFlag is the hidden flag of `ottla serve` that makes it a node of a Cluster. Its value is the process id of
 // the parent, and --data is a directory in the cluster's. Such a node keeps its data unless the parent has died.
 const MemberFlag = "throwaway-member"
+
+// propertiesSuffix makes the name of a node's data directory that of a private file with its properties, as JSON.
+// They may hold secrets, which every user of the machine could read among a process's arguments.
+const propertiesSuffix = ".json"
 
 // startTimeout is generous, because many test workers may share a small machine.
 const startTimeout = 2 * time.Minute
@@ -32,40 +37,34 @@ type Options struct {
 	Nodes []NodeAddresses
 	Args  []string  // more flags of `ottla serve`
 	Log   io.Writer // gets the nodes' logs; it must be safe for concurrent use
+
+	Properties map[string]string // of all nodes
+	Port       int               // the first node's port for clients; the others follow it. 0 means free ports.
+	Advertise  []string          // empty, or for each node the HOST:PORT that clients are told
+	Secure     bool              // TLS, SCRAM and ACLs
 }
 
 // Cluster has a directory and ports until Close. Different nodes can be used concurrently.
 type Cluster struct {
 	Nodes []*Node
 
-	dir   *Directory
-	ports []*os.File
-}
-
-// Node is an `ottla serve` process, across its restarts. It is not safe for concurrent use.
-type Node struct {
-	NodeAddresses
-
-	binary    string
-	args, env []string
-	log       io.Writer
-	process   *Process // nil before the first start
-}
-
-// Process is one run of a node.
-type Process struct {
-	*os.Process
-	Exited <-chan struct{}
-	State  *os.ProcessState // set when Exited is closed
+	dir       *Directory
+	ports     []*os.File
+	security  *Security // nil unless Options.Secure
+	faults    *fault.Table
+	disturbed bool // a node was killed, paused or cut off since the last reset
 }
 
 // NewCluster starts no node yet.
 func NewCluster(o Options) (*Cluster, error) {
+	if err := o.check(); err != nil {
+		return nil, err
+	}
 	dir, err := MakeDirectory(o.Parent)
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{dir: dir}
+	c := &Cluster{dir: dir, faults: fault.NewTable(dir.Path)}
 	if err := c.plan(o); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -76,32 +75,36 @@ func (c *Cluster) plan(o Options) error {
 	for i, addresses := range o.Nodes {
 		n := &Node{NodeAddresses: addresses, binary: o.Binary, log: o.Log}
 		n.ID = i + 1
-		for _, address := range []*string{&n.Kafka, &n.HTTP} {
-			if *address != "" {
-				continue
-			}
-			reserved, socket, err := reservePort()
-			if err != nil {
-				return err
-			}
-			*address, c.ports = reserved, append(c.ports, socket)
-		}
 		c.Nodes = append(c.Nodes, n)
 	}
-	store := url.URL{Scheme: "file", Path: filepath.Join(c.dir.Path, "store")}
-	env := os.Environ()
-	if len(c.Nodes) > 1 { // a single node with a secret first waits for a cluster that it may have belonged to
-		env = append(env, "OTTLA_SECRET="+rand.Text())
+	if err := c.reservePorts(o); err != nil {
+		return err
 	}
+	if err := c.setProperties(o); err != nil {
+		return err
+	}
+	var seeds []string
 	for _, n := range c.Nodes {
+		seeds = append(seeds, n.interBroker)
+	}
+	store := url.URL{Scheme: "file", Path: filepath.Join(c.dir.Path, "store")}
+	env := append(os.Environ(), "OTTLA_SECRET="+rand.Text())
+	for _, n := range c.Nodes {
+		data := filepath.Join(c.dir.Path, fmt.Sprint("node", n.ID))
 		n.env = env
 		n.args = append([]string{
 			"serve", "--" + MemberFlag, strconv.Itoa(os.Getpid()), "--node-id", strconv.Itoa(n.ID),
-			"--data", filepath.Join(c.dir.Path, fmt.Sprint("node", n.ID)), "--listen", n.Kafka, "--http", n.HTTP,
-			"--storage", store.String(),
+			"--data", data, "--http", n.HTTP, "--storage", store.String(),
 		}, o.Args...)
+		if n.Properties[listenersKey] == "" {
+			n.args = append(n.args, "--listen", n.Kafka)
+		}
 		if len(c.Nodes) > 1 {
-			n.args = append(n.args, "--join", c.Addresses().BootstrapServers, "--bootstrap-expect", strconv.Itoa(len(c.Nodes)))
+			n.args = append(n.args, "--join", strings.Join(seeds, ","), "--bootstrap-expect", strconv.Itoa(len(c.Nodes)))
+		}
+		properties, err := json.Marshal(n.Properties)
+		if err := errors.Join(err, os.WriteFile(data+propertiesSuffix, properties, 0o600)); err != nil {
+			return err
 		}
 	}
 	err := os.Mkdir(store.Path, 0o700)
@@ -117,7 +120,12 @@ func (c *Cluster) Addresses() Addresses {
 	for _, n := range c.Nodes {
 		nodes = append(nodes, n.NodeAddresses)
 	}
-	return AddressesOf(c.dir.Path, nodes...)
+	addresses := AddressesOf(c.dir.Path, nodes...)
+	if c.security != nil {
+		addresses.Security = c.security
+		c.security.addTo(addresses.ClientSettings)
+	}
+	return addresses
 }
 
 // Start returns when all nodes serve clients, or with the first failure.
@@ -129,10 +137,11 @@ func (c *Cluster) Start(ctx context.Context) error {
 			fail(err)
 		}
 	})
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || len(c.Nodes) < 3 {
 		return context.Cause(ctx)
 	}
-	return c.awaitVoters(ctx)
+	_, err := c.Nodes[0].ask(ctx, request{AwaitVoters: true})
+	return err
 }
 
 // Close kills the nodes, and removes their data.
@@ -149,63 +158,4 @@ func (c *Cluster) releasePorts() (err error) {
 	}
 	c.ports = nil
 	return err
-}
-
-// Process returns the node's latest run.
-func (n *Node) Process() *Process { return n.process }
-
-// Kill sends SIGKILL if the node runs, and waits for its end.
-func (n *Node) Kill() error {
-	if n.process == nil {
-		return nil
-	}
-	if err := n.process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return fmt.Errorf("cannot kill node %d: %w", n.ID, err)
-	}
-	<-n.process.Exited
-	return nil
-}
-
-// Start runs a node that is not running, and returns when it serves clients.
-func (n *Node) Start(ctx context.Context) error {
-	ready, err := n.Launch()
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout,
-		fmt.Errorf("node %d has not started within %s", n.ID, startTimeout))
-	defer cancel()
-	select {
-	case <-ready:
-		return nil
-	case <-n.process.Exited:
-		return fmt.Errorf("node %d has not started (%s)", n.ID, n.process.State)
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// Launch is Start without the wait. The channel is closed when the node serves clients.
-func (n *Node) Launch() (<-chan struct{}, error) {
-	cmd := exec.Command(n.binary, n.args...)
-	cmd.Env, cmd.Stderr = n.env, n.log
-	output, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cannot start node %d: %w", n.ID, err)
-	}
-	ready, exited := make(chan struct{}), make(chan struct{})
-	p := &Process{Process: cmd.Process, Exited: exited}
-	n.process = p
-	go func() {
-		defer close(exited)
-		if _, err := bufio.NewReader(output).ReadString('\n'); err == nil {
-			close(ready)
-		}
-		_ = cmd.Wait() // the state says how it has ended
-		p.State = cmd.ProcessState
-	}()
-	return ready, nil
 }

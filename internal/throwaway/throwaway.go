@@ -90,6 +90,15 @@ type Addresses struct {
 	HTTP             string          `json:"http"` // of the first node; empty if HTTP is off
 	Data             string          `json:"data"`
 	Nodes            []NodeAddresses `json:"nodes"`
+	RegistryURL      string          `json:"registry_url"` // empty if HTTP is off
+	ClientSettings   ClientSettings  `json:"client_settings"`
+	Security         *Security       `json:"security,omitempty"`
+}
+
+// ClientSettings has what a client needs to connect, in the names of each family of clients.
+type ClientSettings struct {
+	Librdkafka map[string]string `json:"librdkafka"`
+	Java       map[string]string `json:"java"`
 }
 
 // NodeAddresses has the HOST:PORT of each of a node's servers.
@@ -106,5 +115,11 @@ func AddressesOf(dir string, nodes ...NodeAddresses) Addresses {
 	for _, n := range nodes {
 		servers = append(servers, n.Kafka)
 	}
-	return Addresses{BootstrapServers: strings.Join(servers, ","), HTTP: nodes[0].HTTP, Data: dir, Nodes: nodes}
+	a := Addresses{BootstrapServers: strings.Join(servers, ","), HTTP: nodes[0].HTTP, Data: dir, Nodes: nodes}
+	settings := map[string]string{"bootstrap.servers": a.BootstrapServers}
+	a.ClientSettings = ClientSettings{Librdkafka: settings, Java: maps.Clone(settings)}
+	if a.HTTP != "" {
+		a.RegistryURL = "http://" + a.HTTP + "/registry"
+	}
+	return a
 }
