@@ -31,6 +31,11 @@ func (s *session) records(ctx context.Context) (Answer, error) {
 	if err := need(s.Topic, "topic"); err != nil {
 		return nil, err
 	}
+	if s.Count == 0 { // an empty list would let a misspelled name pass a test
+		if topics, err := s.adm.ListTopicsWithInternal(ctx, s.Topic); err != nil || !topics.Has(s.Topic) {
+			return nil, cmp.Or(err, fmt.Errorf("topic %q does not exist", s.Topic))
+		}
+	}
 	all, next := []record{}, map[int32]int64{}
 	read := func() error {
 		spans, err := admin.CommittedSpans(ctx, s.adm, s.Topic)
@@ -44,17 +49,11 @@ func (s *session) records(ctx context.Context) (Answer, error) {
 		}
 		return err
 	}
-	err := read()
-	if err != nil && (s.Count > 0 || s.exists(ctx)) { // otherwise a misspelled name would only time out
-		err = until(ctx, read)
+	if err := until(ctx, read); err != nil {
+		return nil, err
 	}
 	slices.SortStableFunc(all, func(a, b record) int { return cmp.Compare(a.Partition, b.Partition) })
-	return Answer{"records": all}, err
-}
-
-func (s *session) exists(ctx context.Context) bool {
-	topics, err := s.adm.ListTopicsWithInternal(ctx, s.Topic)
-	return err != nil || topics.Has(s.Topic)
+	return Answer{"records": all}, nil
 }
 
 // appendFetched advances the span by one fetch.
