@@ -61,9 +61,17 @@ func screenPairs(c *cobra.Command, pairs []string) error {
 	return nil
 }
 
+// definesThrowawayUsers reports whether a setting lists the PLAIN users of a broker for tests. A test makes those
+// passwords up, and they end with the broker.
+func definesThrowawayUsers(c *cobra.Command, name string) bool {
+	throwaway := c.Flags().Lookup("throwaway")
+	return throwaway != nil && throwaway.Value.String() == "true" &&
+		strings.HasPrefix(name, "listener.name.") && strings.HasSuffix(name, ".plain.sasl.jaas.config")
+}
+
 // screenValue returns the value of the config name, or of a URL if name is empty. Errors call it label.
 func screenValue(c *cobra.Command, label, name, value string) (string, error) {
-	if config.HoldsSecret(name, value) {
+	if config.HoldsSecret(name, value) && !definesThrowawayUsers(c, name) {
 		return "", fmt.Errorf("%s has a secret, which every user of this host can read in the process list: write "+
 			"'${env:VARIABLE}' or '${file:PATH:KEY}' in its place, with the single quotes", cell(label))
 	}
