@@ -57,7 +57,9 @@ error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at onc
 cleanly, and the third at once.
 
 --throwaway is a Kafka for tests. It has no ballast, no trash and no delay for a group's first join,
-ignores KAFKA_* and OTTLA_* variables, logs only problems, and removes its data when it ends.`,
+ignores KAFKA_* and OTTLA_* variables, logs only problems, and removes its data when it ends.
+With --nodes, --advertise takes one HOST:PORT for each node, separated by commas, and only clients
+use it.`,
 		Example: `  ottla serve
   ottla serve --throwaway --nodes 3
   ottla serve --data /var/lib/ottla --listen :9092 --advertise broker.example.org:9092

@@ -23,9 +23,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"ottla/internal/throwaway"
+	"ottla/protocol/config"
 )
 
 // throwawayCluster is `ottla serve --throwaway`, driven as the packages for test suites drive it.
@@ -152,12 +154,16 @@ func TestASecuredThrowawayClusterDeniesAUserWithoutACLs(t *testing.T) {
 	}
 }
 
-func TestAThrowawayClusterWithACLsNeedsNoSuperUser(t *testing.T) {
+func TestAThrowawayClusterWithALoginAndACLsNeedsNoSuperUser(t *testing.T) {
 	t.Parallel()
-	c := startThrowaway(t, "--nodes=1", "--set=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	c := startThrowaway(t, "--nodes=1", "--set=authorizer.class.name="+config.StandardAuthorizer,
+		"--set=listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT", "--set=sasl.enabled.mechanisms=PLAIN",
+		"--set=sasl.mechanism.inter.broker.protocol=PLAIN", "--set=listener.name.plaintext.plain.sasl.jaas.config="+
+			`org.apache.kafka.common.security.plain.PlainLoginModule required username="n" password="n" user_n="n" user_a="a";`)
 	c.do("restart 1")
-	if err := c.produce(c.client(), "orders"); !strings.Contains(fmt.Sprint(err), "AUTHORIZATION") {
-		t.Errorf("an anonymous user got %v", err)
+	cl := c.client(kgo.SASL(plain.Auth{User: "a", Pass: "a"}.AsMechanism()))
+	if err := c.produce(cl, "orders"); !strings.Contains(fmt.Sprint(err), "AUTHORIZATION") {
+		t.Errorf("a user without ACLs got %v", err)
 	}
 }
 

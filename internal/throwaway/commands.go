@@ -185,9 +185,10 @@ func (c *Cluster) delegate(ctx context.Context, cmd command) (map[string]any, er
 	if !verbs.Has(cmd.do) {
 		return nil, fmt.Errorf("unknown command '%.40s'", cmd.do)
 	}
-	n, err := c.bestConnected()
-	if err != nil {
-		return nil, err
+	n, hasMajority := c.bestConnected()
+	if !hasMajority {
+		return nil, fmt.Errorf("%s needs a majority of the nodes, and too many are killed, paused or cut off: "+
+			"restart a node, end a fault, or reset", cmd.do)
 	}
 	unreachable := c.unreachableFrom(n)
 	if to := cmd.nodes["to"]; to != nil && unreachable[int32(to.ID)] != "" {

@@ -1,6 +1,6 @@
 package throwaway
 
-// This file has what the parent does to its nodes: it pauses, kills and restarts them, and knows which reach each other.
+// This file pauses, kills and restarts nodes, and works out which of them reach each other.
 
 import (
 	"context"
@@ -71,11 +71,11 @@ func (c *Cluster) restart(ctx context.Context, n *Node) error {
 	if err := n.Launch(); err != nil {
 		return err
 	}
-	best, err := c.bestConnected()
-	if hasMajority := err == nil; !hasMajority || len(c.unreachableFrom(n)) > len(c.unreachableFrom(best)) {
+	best, hasMajority := c.bestConnected()
+	if !hasMajority || len(c.unreachableFrom(n)) > len(c.unreachableFrom(best)) {
 		return nil
 	}
-	_, err = n.ask(ctx, request{AwaitInSync: true, Unreachable: c.unreachableFrom(n)})
+	_, err := n.ask(ctx, request{AwaitInSync: true, Unreachable: c.unreachableFrom(n)})
 	return err
 }
 
@@ -123,12 +123,8 @@ func (c *Cluster) unreachableFrom(n *Node) map[int32]string {
 	return unreachable
 }
 
-// bestConnected returns a node that reaches the most nodes, if those are a majority.
-func (c *Cluster) bestConnected() (*Node, error) {
-	best := slices.MinFunc(c.Nodes, func(a, b *Node) int { return len(c.unreachableFrom(a)) - len(c.unreachableFrom(b)) })
-	if 2*len(c.unreachableFrom(best)) >= len(c.Nodes) {
-		return nil, errors.New("this needs a majority of the nodes, and too many are killed, paused or cut off: " +
-			"restart a node, end a fault, or reset")
-	}
-	return best, nil
+// bestConnected returns a node that reaches the most nodes.
+func (c *Cluster) bestConnected() (best *Node, hasMajority bool) {
+	best = slices.MinFunc(c.Nodes, func(a, b *Node) int { return len(c.unreachableFrom(a)) - len(c.unreachableFrom(b)) })
+	return best, 2*len(c.unreachableFrom(best)) < len(c.Nodes)
 }

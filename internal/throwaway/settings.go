@@ -103,10 +103,10 @@ func (c *Cluster) reservePorts(o Options) (err error) {
 		if o.Properties[listenersKey] == "" { // otherwise the node reports its address
 			reserve(&n.Kafka, 0)
 		}
-		if !o.hasNodeListener() {
-			n.interBroker = n.Kafka
-		} else {
+		if o.hasNodeListener() {
 			reserve(&n.interBroker, 0)
+		} else {
+			n.interBroker = n.Kafka
 		}
 	}
 	return err

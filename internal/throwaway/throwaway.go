@@ -2,6 +2,9 @@
 //
 // A Cluster's nodes are `ottla serve --throwaway` processes, so that one can be killed. Each process ends with its
 // parent, and then removes the directory. So whichever of them gets SIGKILL, the others clean up.
+//
+// The parent reads a test's commands (commands.go). It keeps the table of package fault, and pauses, kills and restarts
+// nodes (faults.go). A command that needs a Kafka client goes on to a node that reaches a majority (member.go).
 package throwaway
 
 import (
