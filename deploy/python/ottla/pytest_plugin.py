@@ -1,4 +1,6 @@
-"""Fixtures that give a test its own cluster. pytest loads them once the wheel is installed."""
+"""Fixtures that give a test a cluster. pytest loads them once the wheel is installed."""
+
+from __future__ import annotations  # pytest 6 lacks some of the types
 
 from collections.abc import Iterator
 
@@ -9,7 +11,7 @@ from ottla import Cluster
 
 def pytest_configure(config: pytest.Config) -> None:
     """Declare the marker that holds a cluster's options."""
-    config.addinivalue_line("markers", "ottla(settings, apply, timeout): options of kafka_broker and kafka_cluster")
+    config.addinivalue_line("markers", "ottla(**options): options of Cluster, for kafka_broker and kafka_cluster")
 
 
 def _start(nodes: int, request: pytest.FixtureRequest) -> Cluster:
@@ -29,3 +31,20 @@ def kafka_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """Run three ottla nodes for this test."""
     with _start(3, request) as cluster:
         yield cluster
+
+
+@pytest.fixture(scope="session")
+def kafka_session() -> Iterator[Cluster]:
+    """Run one ottla node for the session, or for each xdist worker. For other options, override this fixture."""
+    with Cluster() as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def kafka(kafka_session: Cluster, request: pytest.FixtureRequest) -> Cluster:
+    """Reset the session's cluster for this test."""
+    has_own_cluster = not {"kafka_broker", "kafka_cluster"}.isdisjoint(request.fixturenames)
+    if request.node.get_closest_marker("ottla") and not has_own_cluster:
+        pytest.fail("the marker ottla cannot configure the shared fixture kafka: override kafka_session", pytrace=False)
+    kafka_session.reset()
+    return kafka_session
