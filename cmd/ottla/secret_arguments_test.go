@@ -9,7 +9,7 @@ func TestNoCommandTakesASecretAsAnArgument(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{
 		"serve --check --set ssl.keystore.password=hush",
-		"serve --check --set listener.name.a.plain.sasl.jaas.config=hush",
+		"serve --check --set listener.name.a.plain.sasl.jaas.config=password=hush",
 		"serve --throwaway --nodes=9 --set ssl.keystore.password=hush",
 		"serve --check --storage s3://key:hush@bucket",
 		"config set broker/1 listener.name.a.ssl.key.password=hush",
