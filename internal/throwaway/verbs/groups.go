@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin/groupadmin"
-	"ottla/internal/meta/offsetreset"
 )
 
 func (s *session) rebalance(ctx context.Context) (Answer, error) {
@@ -34,24 +34,29 @@ func (s *session) removeMembers(ctx context.Context, listed groupadmin.ListedGro
 	if g.DescribeErr != nil || len(g.Members) == 0 {
 		return 0, g.DescribeErr
 	}
-	if listed.Type != "share" {
-		reset := kmsg.NewPtrOffsetCommitRequest() // without offsets
-		reset.Group = listed.Group
-		reset.UnknownTags.Set(offsetreset.Tag, nil)
-		_, err := reset.RequestWith(ctx, s.cl)
-		return len(g.Members), err
-	}
 	for _, m := range g.Members {
-		leave := &kmsg.ShareGroupHeartbeatRequest{GroupID: listed.Group, MemberID: m.MemberID, MemberEpoch: -1}
-		resp, err := leave.RequestWith(ctx, s.cl)
-		if err == nil && resp.ErrorCode != kerr.UnknownMemberID.Code {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
-		if err != nil {
+		if err := s.removeMember(ctx, listed, m.MemberID); err != nil && !errors.Is(err, kerr.UnknownMemberID) {
 			return 0, err
 		}
 	}
 	return len(g.Members), nil
+}
+
+// removeMember leaves in a member's name.
+func (s *session) removeMember(ctx context.Context, g groupadmin.ListedGroup, member string) error {
+	const leaving = -1
+	var req kmsg.Request = &kmsg.LeaveGroupRequest{Group: g.Group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: member}}}
+	switch g.Type {
+	case "share":
+		req = &kmsg.ShareGroupHeartbeatRequest{GroupID: g.Group, MemberID: member, MemberEpoch: leaving}
+	case "streams":
+		req = &kmsg.StreamsGroupHeartbeatRequest{Group: g.Group, MemberID: member, MemberEpoch: leaving}
+	}
+	resp, err := s.cl.Broker(int(g.Coordinator)).Request(ctx, req)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(int16(reflect.ValueOf(resp).Elem().FieldByName("ErrorCode").Int()))
 }
 
 // fence does what a second producer with the same id does when it starts.
