@@ -114,7 +114,7 @@ func topicEntry(topics reflect.Value, p part) reflect.Value {
 
 func appendEntry(slice reflect.Value) reflect.Value {
 	entry := reflect.New(slice.Type().Elem())
-	entry.Interface().(interface{ Default() }).Default()
+	entry.MethodByName("Default").Call(nil)
 	slice.Set(reflect.Append(slice, entry.Elem()))
 	return slice.Index(slice.Len() - 1)
 }

@@ -59,12 +59,14 @@ func (s *session) moveLeader(ctx context.Context) (Answer, error) {
 		return nil, err
 	}
 	others := slices.DeleteFunc(slices.Concat(p.ISR, running), func(id int32) bool { return id == p.Leader })
-	switch {
-	case s.To == 0 && len(others) == 0:
-		return nil, errors.New("there is no other node to move to; start three")
-	case s.To == 0:
-		s.To = others[0]
-	case !slices.Contains(running, s.To):
+	if s.To == 0 {
+		at := slices.IndexFunc(others, func(id int32) bool { return s.metadataOf(ctx, id) != nil })
+		if at < 0 {
+			return nil, errors.New("there is no other running node to move to")
+		}
+		s.To = others[at]
+	}
+	if !slices.Contains(running, s.To) {
 		return nil, fmt.Errorf("node %d is not in service", s.To)
 	}
 	replicas := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == s.To })

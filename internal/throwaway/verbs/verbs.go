@@ -120,16 +120,27 @@ func (s *session) awaitNodes(ctx context.Context, isCurrent func(kmsg.MetadataRe
 		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 		defer cancel()
 		for {
-			resp, err := async.Run(ctx, func() (*kmsg.MetadataResponse, error) {
-				return kmsg.NewPtrMetadataRequest().RequestWith(ctx, s.cl.Broker(int(b.NodeID)))
-			})
+			resp := s.metadataOf(ctx, b.NodeID)
 			isOutdated := func(t kmsg.MetadataResponseTopic) bool { return !isCurrent(t) }
-			if err != nil || !slices.ContainsFunc(resp.Topics, isOutdated) || !retry.Sleep(ctx, time.Millisecond) {
+			if resp == nil || !slices.ContainsFunc(resp.Topics, isOutdated) || !retry.Sleep(ctx, time.Millisecond) {
 				return
 			}
 		}
 	})
 	return err
+}
+
+// metadataOf returns nil if a node does not answer, as when the test has stopped it or cut it off.
+func (s *session) metadataOf(ctx context.Context, node int32) *kmsg.MetadataResponse {
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
+	resp, err := async.Run(ctx, func() (*kmsg.MetadataResponse, error) {
+		return kmsg.NewPtrMetadataRequest().RequestWith(ctx, s.cl.Broker(int(node)))
+	})
+	if err != nil {
+		return nil
+	}
+	return resp
 }
 
 func need(value, field string) error {
