@@ -4,7 +4,7 @@ import "time"
 
 const defaultWait = 30 * time.Second
 
-// Option is an optional argument of a verb. A verb refuses one that it does not take.
+// Option is an optional argument of a verb.
 type Option struct {
 	name  string
 	value any

@@ -68,6 +68,8 @@ func TestRelease(t *testing.T) {
 		{"wheel", ".whl", testWheel},
 		{"npm", ".npm.tgz", testNPMPackage},
 		{"jar", ".jar", testJar},
+		{"jar-faults", ".jar", testJarFaults},
+		{"go", ".go.tgz", testGoModule},
 	} {
 		path := file(c.extension)
 		t.Run(c.name, func(t *testing.T) {

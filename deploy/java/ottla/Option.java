@@ -4,7 +4,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
 
-/** An optional argument of a verb of {@link Cluster}. A verb refuses one that it does not take. */
+/** An optional argument of a verb of {@link Cluster}. */
 public final class Option {
     private final String name;
     private final Object value;
