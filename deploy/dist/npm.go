@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// stageNPMFiles keeps the platform's binary and notices for writeNPMPackage. The next platform overwrites the originals.
+// stageNPMFiles keeps the platform's binary and notices, which the next platform overwrites.
 func (r release) stageNPMFiles(p platform) error {
 	dir := filepath.Join(r.stage, "npm", p.os+"-"+p.arch)
 	if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -174,6 +174,7 @@ func testWheel(t *testing.T, wheel string) {
 	a.passes(t, fmt.Sprintf("pytest -n %d --dist each test_failover.py", workers), fmt.Sprintf(`= %d passed`, workers))
 	a.passes(t, "pytest --strict-markers -W error test_package.py", `= 3 passed`)
 	a.survivesKills(t, "pytest test_package.py -k killed")
+	t.Run("verbs", func(t *testing.T) { testWheelVerbs(t, wheel) })
 }
 
 func testNPMPackage(t *testing.T, tarball string) {
@@ -188,6 +189,7 @@ func testNPMPackage(t *testing.T, tarball string) {
 	a.passes(t, fmt.Sprintf("node --test --test-concurrency=%d worker*.mjs", workers), fmt.Sprintf(`pass %d\n`, workers))
 	a.passes(t, "node --test package.test.cjs", `pass 4\n`)
 	a.survivesKills(t, "node --test --test-name-pattern=killed package.test.cjs")
+	t.Run("verbs", func(t *testing.T) { testNPMVerbs(t, tarball) })
 }
 
 func testJar(t *testing.T, jar string) {
