@@ -59,6 +59,11 @@ func testGoModule(t *testing.T, archive string) {
 	a.passes(t, "cd old; go mod vendor; go test -trimpath", `PASS\n`)
 
 	client := mustRun(t, "go", "list", "-m", "-f", "{{.Path}}@{{.Version}}", "github.com/twmb/franz-go")
+	commands, source := manualExample(t, "Go")
+	a.run("mkdir manual; cp ottla_*.go.tgz manual; cd manual; go mod init orders; go get " + client)
+	a.write("manual/orders_test.go", source)
+	a.passes(t, "cd manual\n"+commands, `ok\s+orders`)
+
 	a.run("cd go; go mod init shop; " + install + "go get " + client + "go mod tidy")
 	a.passes(t, fmt.Sprintf("go test -C go -count=1 -timeout=5m -parallel=%d -v", workers), `--- PASS: TestMany/199 `)
 	a.survivesKills(t, "go test -C go -run=Killed")

@@ -168,10 +168,10 @@ const pythonEnvironment = `python3 -m venv venv
 func testWheel(t *testing.T, wheel string) {
 	a := newApplication(t, wheel)
 	commands, source := manualExample(t, "Python")
-	a.write("test_failover.py", source)
+	a.write("test_orders.py", source)
 	a.run(pythonEnvironment)
 	a.passes(t, commands, `= 1 passed`)
-	a.passes(t, fmt.Sprintf("pytest -n %d --dist each test_failover.py", workers), fmt.Sprintf(`= %d passed`, workers))
+	a.passes(t, fmt.Sprintf("pytest -n %d --dist each test_orders.py", workers), fmt.Sprintf(`= %d passed`, workers))
 	a.passes(t, "pytest --strict-markers -W error test_package.py", `= 3 passed`)
 	a.survivesKills(t, "pytest test_package.py -k killed")
 	t.Run("verbs", func(t *testing.T) { testWheelVerbs(t, wheel) })
@@ -181,7 +181,7 @@ func testNPMPackage(t *testing.T, tarball string) {
 	a := newApplication(t, tarball)
 	commands, source := manualExample(t, "Node")
 	a.write("package.json", "{}")
-	a.write("failover.test.mjs", source)
+	a.write("orders.test.mjs", source)
 	for i := range workers {
 		a.write(fmt.Sprintf("worker%d.mjs", i), source)
 	}
@@ -202,11 +202,11 @@ func testJar(t *testing.T, jar string) {
 	t.Cleanup(func() { noError(t, os.RemoveAll(local+"/ottla")) })
 	a.run("mkdir -p .mvn src/test/java; sed -i s/VERSION/" + strings.Split(filepath.Base(jar), "_")[1] + "/ pom.xml")
 	a.write(".mvn/maven.config", "-B\n-Dmaven.repo.local="+local+"\n")
-	a.write("src/test/java/FailoverTest.java", source)
+	a.write("src/test/java/OrdersTest.java", source)
 	a.passes(t, commands, `Tests run: 1, Failures: 0, Errors: 0, Skipped: 0\n`)
 	for i := range workers {
 		class := fmt.Sprint("Worker", i)
-		a.write("src/test/java/"+class+".java", strings.Replace(source, "FailoverTest", class, 1))
+		a.write("src/test/java/"+class+".java", strings.Replace(source, "OrdersTest", class, 1))
 	}
 	a.passes(t, fmt.Sprintf("mvn test -DforkCount=%d -Dtest='Worker*'", workers),
 		fmt.Sprintf(`Tests run: %d, Failures: 0, Errors: 0, Skipped: 0\n`, workers))
