@@ -90,26 +90,45 @@ func TestATestFencesReadsAndWaitsForAGroup(t *testing.T) {
 
 func TestAResetLeavesOnlyWhatTheFileHas(t *testing.T) {
 	withMerge(t, 3, func(t *testing.T, r mergeRig) {
-		file, err := apply.Parse([]apply.Input{{Name: "file", Text: "topics: [{name: t, partitions: 2}]\n"}}, apply.Sources{})
+		input := apply.Input{Name: "file", Text: "topics: [{name: t, partitions: 2}]\n"}
+		file, err := apply.Parse([]apply.Input{input}, apply.Sources{})
 		r.check(err)
 		cl := r.all.client(t)
 		adm, schemas := kadm.NewClient(cl), registry.OverKafka(cl)
+		baseline := r.runVerb(nil, `{"do":"baseline"}`)
 		r.send("a")
 		r.createTopic("other", 1)
+		repartitionRig{mergeRig: r}.beginTransaction("open")
+		_, err = adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "message.max.bytes", Value: new("9999")}})
+		r.check(err)
+		_, err = adm.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{
+			{User: "bob", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"},
+		})
+		r.check(err)
 		repartitionRig{mergeRig: r}.consume("g")
 		_, err = groupadmin.CreateQueue(t.Context(), cl, groupadmin.QueueSpec{Name: "jobs"})
 		r.check(err)
-		_, err = schemas.Register(t.Context(), api.Schema{Subject: "t-value", Content: api.Content{Text: `"string"`}}, false)
+		schema := api.Schema{Subject: "t-value", Content: api.Content{Text: `"string"`}}
+		_, err = schemas.Register(t.Context(), schema, false)
 		r.check(err)
+		r.check(schemas.SetMode(t.Context(), "", api.ReadOnly, false))
 
-		same(t, "the answer", r.runVerb(file, `{"do":"reset"}`), "{}")
+		same(t, "the answer", r.runVerb(file, `{"do":"reset",`+baseline[1:]), "{}")
+		eventually(t, "the users and configs are as before", func() (any, bool) {
+			now := r.runVerb(nil, `{"do":"baseline"}`)
+			return now, now == baseline
+		})
+		open, err := adm.ListTransactions(t.Context(), nil, []string{"Ongoing"})
+		r.check(err)
+		same(t, "the open transactions", len(open), 0)
 		topics, err := adm.ListTopics(t.Context())
 		r.check(err)
 		groups, err := adm.ListGroups(t.Context())
 		r.check(err)
 		subjects, err := schemas.Subjects(t.Context(), "", true)
 		r.check(err)
-		same(t, "what is left", fmt.Sprint(topics.Names(), len(topics["t"].Partitions), groups.Groups(), subjects), "[t] 2 [] []")
+		left := fmt.Sprint(topics.Names(), len(topics["t"].Partitions), groups.Groups(), subjects)
+		same(t, "what is left", left, "[t] 2 [] []")
 		r.expectVerb(`{"do":"records","topic":"t"}`, `{"records":[]}`)
 	})
 }

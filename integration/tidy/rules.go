@@ -360,7 +360,7 @@ var Rules = []Rule{
 		"internal/admin/setup", "internal/base/local", "protocol/sasl"}, "runs nodes as processes"},
 	{"internal/throwaway/fault", []string{"protocol", "protocol/server", "internal/node"}, "stands in front of a node"},
 	{"internal/throwaway/verbs", []string{"protocol", "log/batch", "internal/admin/...", "internal/base/local",
-		"internal/registry/client"}, "a client inside a node"},
+		"internal/registry/client", "protocol/config"}, "a client inside a node"},
 	{"internal/demo", []string{"internal/admin/...", "internal/registry/...", "protocol/config", "internal/throwaway"},
 		"the client of throw-away nodes"},
 	{"cmd/...", []string{"internal/health", "internal/throwaway/...", "internal/base/bootstrap",

@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/base/async"
 	"ottla/internal/throwaway/fault"
+	"ottla/internal/throwaway/verbs"
 )
 
 // MemberFlag is the hidden flag of `ottla serve` that makes it a node of a Cluster. Its value is the process id of
@@ -52,6 +53,7 @@ type Cluster struct {
 	ports     []*os.File
 	security  *Security // nil unless Options.Secure
 	faults    *fault.Table
+	baseline  any  // what a reset returns to
 	disturbed bool // a node was killed, paused or cut off since the last reset
 }
 
@@ -137,10 +139,16 @@ func (c *Cluster) Start(ctx context.Context) error {
 			fail(err)
 		}
 	})
-	if ctx.Err() != nil || len(c.Nodes) < 3 {
+	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	_, err := c.Nodes[0].ask(ctx, request{AwaitVoters: true})
+	if len(c.Nodes) >= 3 {
+		if _, err := c.Nodes[0].ask(ctx, request{AwaitVoters: true}); err != nil {
+			return err
+		}
+	}
+	answer, err := c.Nodes[0].ask(ctx, request{Command: fmt.Appendf(nil, `{"do":%q}`, verbs.Baseline)})
+	c.baseline = answer[verbs.Baseline]
 	return err
 }
 

@@ -142,7 +142,8 @@ func (c *Cluster) execute(ctx context.Context, line string) (map[string]any, err
 		if err := cmd.decode(&struct{ Do string }{}); err != nil {
 			return nil, err
 		}
-		if err := c.repair(ctx); err != nil {
+		cmd.text, err = json.Marshal(map[string]any{"do": cmd.do, verbs.Baseline: c.baseline})
+		if err := errors.Join(err, c.repair(ctx)); err != nil {
 			return nil, err
 		}
 	}

@@ -15,6 +15,9 @@ import (
 func errUnreachable(id int) error { return fmt.Errorf("node %d is killed, paused or cut off", id) }
 
 func (c *Cluster) addFault(rule fault.Rule) (id int, err error) {
+	if rule.Do == fault.Cut && len(c.Nodes) == 1 {
+		return 0, errors.New("a cut needs a cluster of several nodes")
+	}
 	if id, err = c.faults.Add(rule); err != nil {
 		return 0, err
 	}
@@ -110,13 +113,9 @@ func (c *Cluster) repair(ctx context.Context) error {
 func (c *Cluster) unreachableFrom(n *Node) map[int32]string {
 	isDown := func(n *Node) bool { return !n.runs() || len(n.pauses) > 0 }
 	rules, unreachable := c.faults.Active(), map[int32]string{}
-	cuts := func(a, b *Node) bool {
-		return a != b && slices.ContainsFunc(rules, func(r fault.Rule) bool {
-			return r.Do == fault.Cut && r.Node == a.ID && (r.Other == 0 || r.Other == b.ID)
-		})
-	}
 	for _, other := range c.Nodes {
-		if isDown(n) || isDown(other) || cuts(n, other) || cuts(other, n) {
+		isCut := slices.ContainsFunc(rules, func(r fault.Rule) bool { return r.Separates(n.ID, other.ID) })
+		if isDown(n) || isDown(other) || isCut {
 			unreachable[int32(other.ID)] = other.interBroker
 		}
 	}

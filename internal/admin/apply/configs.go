@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -145,6 +146,13 @@ func diffConfigs(scope config.Scope, have, want map[string]string, prune bool) e
 		}
 	}
 	return e
+}
+
+// ConfigEdits returns the changes that make the configs that a file can hold those of want. nil removes one.
+func ConfigEdits(scope config.Scope, have, want map[string]string) map[string]*string {
+	want = maps.Clone(want)
+	maps.DeleteFunc(want, func(name, _ string) bool { return !isManaged(scope, name) })
+	return diffConfigs(scope, have, want, true)
 }
 
 // keep takes back the removal of a config.

@@ -56,6 +56,7 @@ var apis = map[kmsg.Key]api{
 	kmsg.Produce: {byPartition, false, slices.Concat(ofLeader, ofProducer, afterWork, errs{
 		kerr.NotEnoughReplicas, kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.CorruptMessage, kerr.InvalidRecord,
 		kerr.InvalidTimestamp, kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.TransactionAbortable,
+		kerr.InvalidProducerIDMapping,
 	})},
 	kmsg.Fetch: {byPartition, true, slices.Concat(ofLeader, ofEpoch, errs{
 		kerr.OffsetOutOfRange, kerr.CorruptMessage, kerr.ReplicaNotAvailable,
@@ -65,7 +66,7 @@ var apis = map[kmsg.Key]api{
 		kerr.UnknownTopicOrPartition, kerr.LeaderNotAvailable, kerr.TopicAuthorizationFailed, kerr.InvalidTopicException,
 	}},
 	kmsg.OffsetCommit: {byPartition, false, slices.Concat(ofGeneration, ofOffsets, errs{
-		kerr.StaleMemberEpoch, kerr.InvalidCommitOffsetSize,
+		kerr.StaleMemberEpoch, kerr.InvalidCommitOffsetSize, kerr.RequestTimedOut,
 	})},
 	kmsg.OffsetFetch: {byRequest, true, ofGroup},
 	kmsg.FindCoordinator: {byRequest, true, errs{

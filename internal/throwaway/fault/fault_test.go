@@ -3,6 +3,7 @@ package fault
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"reflect"
 	"slices"
@@ -15,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
-	"ottla/protocol"
 )
 
 // rig is a node with the topics "a" and "b", of two partitions each.
@@ -85,7 +85,7 @@ func (r *rig) produceToAll(opts ...kgo.Opt) (failed []string) {
 	records := []*kgo.Record{{Topic: "a"}, {Topic: "a", Partition: 1}, {Topic: "b"}, {Topic: "b", Partition: 1}}
 	for _, result := range cl.ProduceSync(r.t.Context(), records...) {
 		if result.Err != nil {
-			failed = append(failed, protocol.TopicPartition{Topic: result.Record.Topic, Partition: result.Record.Partition}.String())
+			failed = append(failed, fmt.Sprint(result.Record.Topic, "-", result.Record.Partition))
 		}
 	}
 	return failed
@@ -102,6 +102,7 @@ func TestAFaultOfProduceWritesWhatItsErrorSays(t *testing.T) {
 	}{
 		"refused":      {Rule{Do: Fail, Error: "INVALID_RECORD"}, nil, []string{"a-1"}, []int64{1, 0, 1, 1}},
 		"retried":      {Rule{Do: Fail, Error: "NOT_ENOUGH_REPLICAS"}, plain, nil, []int64{1, 1, 1, 1}},
+		"not leader":   {Rule{Do: Fail, Error: "NOT_LEADER_OR_FOLLOWER"}, nil, nil, []int64{1, 1, 1, 1}},
 		"after append": {Rule{Do: Fail, Error: "NOT_ENOUGH_REPLICAS_AFTER_APPEND"}, plain, nil, []int64{1, 2, 1, 1}},
 		"idempotent":   {Rule{Do: LoseResponse}, nil, nil, []int64{1, 1, 1, 1}},
 		"disconnected": {Rule{Do: Disconnect}, nil, nil, []int64{1, 1, 1, 1}},
@@ -129,6 +130,31 @@ func TestALostResponseDoublesARecordWithoutIdempotence(t *testing.T) {
 	if stored := r.stored(); stored[0] != 2 {
 		t.Errorf("the partitions end at %v", stored)
 	}
+}
+
+func TestADelayHidesNoOtherFault(t *testing.T) {
+	t.Parallel()
+	r := startRig(t)
+	delayed := r.during(Rule{Do: Delay, Request: "Produce", Ms: 1}, func() {
+		r.during(Rule{Do: Fail, Request: "Produce", Topic: "a", Error: "INVALID_RECORD"}, func() { r.produceToAll() })
+	})
+	if stored := r.stored(); delayed == 0 || !slices.Equal(stored, []int64{0, 0, 1, 1}) {
+		t.Errorf("%d delays, and the partitions end at %v", delayed, stored)
+	}
+}
+
+func TestARefusedTopicIsNotCreated(t *testing.T) {
+	t.Parallel()
+	r := startRig(t)
+	cl := r.client(kgo.AllowAutoTopicCreation())
+	r.during(Rule{Do: Fail, Request: "Metadata", Topic: "c", Error: "TOPIC_AUTHORIZATION_FAILED"}, func() {
+		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "c"}).FirstErr(); err == nil {
+			t.Error("the record was written")
+		}
+		cl.Close()
+	})
+	created, err := kadm.NewClient(r.client()).CreateTopic(t.Context(), 1, 1, nil, "c")
+	r.check(errors.Join(err, created.Err))
 }
 
 func TestAFaultSparesOtherClientsAndNodes(t *testing.T) {

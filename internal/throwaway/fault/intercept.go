@@ -23,12 +23,15 @@ var errDropped = errors.New("a fault of the test has dropped the connection")
 
 // Intercepted returns the context with which a node of the cluster is started.
 func Intercepted(ctx context.Context, clusterDir string, nodeID int) context.Context {
-	return node.WithInterceptor(ctx, func(next server.Dispatcher, topicName func(protocol.TopicID) string) server.Dispatcher {
-		return &interceptor{directory(clusterDir), nodeID, next, topicName}
+	return node.WithInterceptor(ctx, func(next server.Dispatcher, name func(protocol.TopicID) string) server.Dispatcher {
+		others := &interceptor{false, directory(clusterDir), nodeID, next, name}
+		return &interceptor{true, others.dir, nodeID, others, name}
 	})
 }
 
+// interceptor applies either the delays or all other rules, so that a request can both be slow and fail.
 type interceptor struct {
+	delays    bool
 	dir       directory
 	node      int
 	next      server.Dispatcher
@@ -38,39 +41,46 @@ type interceptor struct {
 // Dispatch spares the cluster's own requests, also those that it sends for a user, from all faults but a cut.
 func (i *interceptor) Dispatch(c *server.Call) {
 	peer, isNode := c.Conn.Peer()
-	var err error
 	switch key := kmsg.Key(c.Key); {
-	case isNode:
-		err = i.checkLink(c, int(peer.ID))
-	case !c.Raw && key.Request() != nil && c.Version <= key.Request().MaxVersion():
+	case isNode && !i.delays:
+		i.dispatchOfNode(c, int(peer.ID))
+	case !isNode && !c.Raw && key.Request() != nil && c.Version <= key.Request().MaxVersion():
 		(&call{interceptor: i, Call: c, key: key}).dispatch()
-		return
-	}
-	if err != nil {
-		c.Close(err)
-	} else {
+	default:
 		i.next.Dispatch(c)
 	}
 }
 
-// checkLink holds a request of a node that is cut off, as a network that drops packets does. When the cut ends, so
-// does the connection.
-func (i *interceptor) checkLink(c *server.Call, peer int) error {
+// dispatchOfNode holds the requests of a node that is cut off, as a network that drops packets does. It holds the
+// responses too, because a follower's fetch may wait from before the cut. When the cut ends, so does the connection.
+func (i *interceptor) dispatchOfNode(c *server.Call, peer int) {
+	if err := i.hold(c, peer, c.Await); err != nil {
+		c.Close(err)
+		return
+	}
+	c.Intercept(i.next, func() {
+		if err := i.hold(c, peer, func(ended <-chan struct{}) error { <-ended; return nil }); err != nil {
+			c.Conn.Abort(err)
+		}
+	})
+}
+
+// hold returns nil at once unless the peer is cut off.
+func (i *interceptor) hold(c *server.Call, peer int, await func(<-chan struct{}) error) error {
 	rules, err := i.dir.rules()
-	at := slices.IndexFunc(rules, func(r Rule) bool { return r.separates(i.node, peer) })
+	at := slices.IndexFunc(rules, func(r Rule) bool { return r.Separates(i.node, peer) })
 	if at < 0 {
 		return err
 	}
 	if _, err := i.dir.strike(rules[at]); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
+	ended, disconnected := make(chan struct{}), c.Conn.Disconnected()
 	go func() {
-		defer cancel()
-		i.waitWhile(ctx.Done(), rules[at], nil)
+		defer close(ended)
+		i.waitWhile(disconnected, rules[at], nil)
 	}()
-	return errors.Join(errDropped, c.Await(ctx.Done()))
+	return errors.Join(errDropped, await(ended))
 }
 
 // waitWhile returns when a rule has ended, or with either channel. The rules of a directory that is gone have ended.
@@ -90,7 +100,7 @@ func (i *interceptor) waitWhile(done <-chan struct{}, rule Rule, timeout <-chan 
 	}
 }
 
-// call is a client's request. The oldest rule that covers it strikes, and no other.
+// call is a client's request. Of an interceptor's rules, the oldest that covers it strikes, and no other.
 type call struct {
 	*interceptor
 	*server.Call
@@ -117,7 +127,7 @@ func (c *call) choose(decode func() any) (*Rule, error) {
 func (c *call) isMeantBy(r Rule) bool {
 	isLogin := c.key == kmsg.ApiVersions || c.key == kmsg.SASLHandshake || c.key == kmsg.SASLAuthenticate
 	isNamed := strings.EqualFold(r.Request, c.key.Name()) || (r.Request == "" && !isLogin)
-	isOfRequests := r.Do != Cut && r.Do != Pause
+	isOfRequests := r.Do != Cut && r.Do != Pause && (r.Do == Delay) == c.delays
 	return isOfRequests && isNamed && (r.ClientID == "" || r.ClientID == c.ClientID) && (r.Node == 0 || r.Node == c.node)
 }
 
@@ -169,8 +179,17 @@ func (c *call) thenEdit(edit func() error) {
 	})
 }
 
+// onlyReads is false for a Metadata request that names topics, because that may create them.
+func (c *call) onlyReads() bool {
+	if c.key != kmsg.Metadata {
+		return apis[c.key].reads
+	}
+	req, ok := c.request().(*kmsg.MetadataRequest)
+	return !ok || len(req.Topics) == 0
+}
+
 func (c *call) dispatch() {
-	if apis[c.key].reads {
+	if c.onlyReads() {
 		c.thenEdit(c.strikeRead)
 		return
 	}
@@ -236,17 +255,18 @@ func (c *call) refuse(r Rule) {
 		return
 	}
 	failed, isLeft := c.selector(r).remove(req)
+	c.Body = req.AppendTo(nil)
 	if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
-		c.Close(errDropped) // as Kafka does, because there is no response
+		c.next.Dispatch(c.Call)
+		c.Conn.Abort(errDropped) // as Kafka does, because there is no response
 		return
 	}
-	if !isLeft {
+	if !isLeft && c.key != kmsg.Metadata { // which also lists the brokers
 		addFailures(resp, failed, failure)
 		c.reply(resp)
 		c.Done()
 		return
 	}
-	c.Body = req.AppendTo(nil)
 	c.thenEdit(func() error {
 		resp, err := c.response()
 		if err == nil {

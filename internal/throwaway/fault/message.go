@@ -132,7 +132,9 @@ func failWhole(resp kmsg.Response, failure *kerr.Error) {
 	case *kmsg.FindCoordinatorResponse:
 		r.NodeID, r.Host, r.Port = -1, "", -1
 		for n, c := range r.Coordinators {
-			r.Coordinators[n] = kmsg.FindCoordinatorResponseCoordinator{Key: c.Key, NodeID: -1, Port: -1, ErrorCode: failure.Code}
+			r.Coordinators[n] = kmsg.FindCoordinatorResponseCoordinator{
+				Key: c.Key, NodeID: -1, Port: -1, ErrorCode: failure.Code,
+			}
 		}
 	case *kmsg.OffsetFetchResponse:
 		if r.Version < 2 { // it has only the partitions' errors

@@ -92,7 +92,7 @@ func (r Rule) checkOfNodes() error {
 func checkError(key kmsg.Key, name string) error {
 	var names []string
 	for _, possible := range apis[key].errors {
-		names = append(names, possible.Message)
+		names = append(names, nameOf(possible))
 	}
 	if len(names) == 0 {
 		for _, failing := range slices.Sorted(maps.Keys(apis)) {
@@ -100,10 +100,19 @@ func checkError(key kmsg.Key, name string) error {
 		}
 		return fmt.Errorf("%s cannot be made to fail; these can: %s", key.Name(), strings.Join(names, ", "))
 	}
-	if !slices.Contains(names, name) {
-		return fmt.Errorf("a broker does not answer %s with %.60q; use one of %s", key.Name(), name, strings.Join(names, ", "))
+	if (Rule{Error: name}).refusal(key) == nil {
+		return fmt.Errorf("a broker does not answer %s with %.60q; use one of %s",
+			key.Name(), name, strings.Join(names, ", "))
 	}
 	return nil
+}
+
+// nameOf returns Kafka's name of an error. kerr still has one that Kafka replaced in 2.6.
+func nameOf(e *kerr.Error) string {
+	if e == kerr.NotLeaderForPartition {
+		return "NOT_LEADER_OR_FOLLOWER"
+	}
+	return e.Message
 }
 
 func keyOf(request string) (kmsg.Key, bool) {
@@ -115,10 +124,14 @@ func keyOf(request string) (kmsg.Key, bool) {
 	return 0, false
 }
 
-// refusal returns the error of a checked rule that fails requests with a key.
+// refusal returns the rule's error, or nil if a request with the key cannot have that.
 func (r Rule) refusal(key kmsg.Key) *kerr.Error {
-	all := apis[key].errors
-	return all[slices.IndexFunc(all, func(e *kerr.Error) bool { return e.Message == r.Error })]
+	for _, e := range apis[key].errors {
+		if r.Error == nameOf(e) || r.Error == e.Message {
+			return e
+		}
+	}
+	return nil
 }
 
 // covers reports whether a partition is in the scope. That of a whole topic is -1.
@@ -126,8 +139,8 @@ func (r Rule) covers(topic string, partition int32) bool {
 	return r.Topic == "" || (r.Topic == topic && (r.Partition == nil || *r.Partition == partition))
 }
 
-// separates reports whether the rule cuts two nodes off from each other.
-func (r Rule) separates(a, b int) bool {
+// Separates reports whether the rule cuts two nodes off from each other.
+func (r Rule) Separates(a, b int) bool {
 	from := func(one, other int) bool { return r.Node == one && (r.Other == 0 || r.Other == other) }
 	return r.Do == Cut && a != b && (from(a, b) || from(b, a))
 }

@@ -45,12 +45,14 @@ func (s *session) removeMembers(ctx context.Context, listed groupadmin.ListedGro
 // removeMember leaves in a member's name.
 func (s *session) removeMember(ctx context.Context, g groupadmin.ListedGroup, member string) error {
 	const leaving = -1
-	var req kmsg.Request = &kmsg.LeaveGroupRequest{Group: g.Group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: member}}}
+	var req kmsg.Request
 	switch g.Type {
 	case "share":
 		req = &kmsg.ShareGroupHeartbeatRequest{GroupID: g.Group, MemberID: member, MemberEpoch: leaving}
 	case "streams":
 		req = &kmsg.StreamsGroupHeartbeatRequest{Group: g.Group, MemberID: member, MemberEpoch: leaving}
+	default:
+		req = &kmsg.LeaveGroupRequest{Group: g.Group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: member}}}
 	}
 	resp, err := s.cl.Broker(int(g.Coordinator)).Request(ctx, req)
 	if err != nil {
@@ -59,18 +61,22 @@ func (s *session) removeMember(ctx context.Context, g groupadmin.ListedGroup, me
 	return kerr.ErrorForCode(int16(reflect.ValueOf(resp).Elem().FieldByName("ErrorCode").Int()))
 }
 
-// fence does what a second producer with the same id does when it starts.
 func (s *session) fence(ctx context.Context) (Answer, error) {
 	if err := need(s.TransactionalID, "transactional id"); err != nil {
 		return nil, err
 	}
-	described, err := s.adm.DescribeTransactions(ctx, s.TransactionalID)
-	if err := cmp.Or(err, described[s.TransactionalID].Err); err != nil {
-		return nil, fmt.Errorf("cannot find the transactional id %q: %w", s.TransactionalID, err)
+	return nil, s.fenceProducer(ctx, s.TransactionalID)
+}
+
+// fenceProducer does what a second producer with the same id does when it starts.
+func (s *session) fenceProducer(ctx context.Context, id string) error {
+	described, err := s.adm.DescribeTransactions(ctx, id)
+	if err := cmp.Or(err, described[id].Err); err != nil {
+		return fmt.Errorf("cannot find the transactional id %q: %w", id, err)
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &s.TransactionalID, described[s.TransactionalID].TimeoutMillis
-	return nil, until(ctx, func() error { // an open transaction is aborted first
+	req.TransactionalID, req.TransactionTimeoutMillis = &id, described[id].TimeoutMillis
+	return until(ctx, func() error { // an open transaction is aborted first
 		resp, err := req.RequestWith(ctx, s.cl)
 		if err != nil {
 			return err

@@ -67,7 +67,8 @@ func (s *session) appendFetched(ctx context.Context, all []record, p *admin.Part
 		for key, value := range r.Headers.All() {
 			headers = append(headers, header{string(key), slices.Clone(value)})
 		}
-		all = append(all, record{p.Partition, int64(r.Offset), r.Timestamp, slices.Clone(r.Key), slices.Clone(r.Value), headers})
+		key, value := slices.Clone(r.Key), slices.Clone(r.Value)
+		all = append(all, record{p.Partition, int64(r.Offset), r.Timestamp, key, value, headers})
 		return true
 	})
 	return all, err

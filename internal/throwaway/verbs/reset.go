@@ -26,7 +26,12 @@ func (s *session) reset(ctx context.Context) (Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	steps := []func(context.Context) error{s.deleteACLs, s.deleteQuotas}
+	if topics.Has("__transaction_state") { // first, because a transaction's offsets keep their group
+		if err := until(ctx, func() error { return s.abortTransactions(ctx) }); err != nil {
+			return nil, err
+		}
+	}
+	steps := []func(context.Context) error{s.deleteACLs, s.deleteQuotas, s.deleteUsers}
 	if topics.Has("__consumer_offsets") {
 		steps = append(steps, s.deleteGroups)
 	}
@@ -36,6 +41,7 @@ func (s *session) reset(ctx context.Context) (Answer, error) {
 	errs := async.Map(steps, func(step func(context.Context) error) error {
 		return until(ctx, func() error { return step(ctx) })
 	})
+	errs = append(errs, until(ctx, func() error { return s.restoreConfigs(ctx) })) // after the queues, which have some
 	if err := cmp.Or(cmp.Or(errs...), s.deleteTopics(ctx, topics)); err != nil || s.applied == nil {
 		return nil, err
 	}
@@ -46,6 +52,14 @@ func (s *session) reset(ctx context.Context) (Answer, error) {
 		}
 		return plan.Run(ctx, func(*apply.Change) {})
 	})
+}
+
+func (s *session) abortTransactions(ctx context.Context) error {
+	open, err := s.adm.ListTransactions(ctx, nil, []string{"Ongoing"})
+	for id := range open {
+		err = cmp.Or(err, s.fenceProducer(ctx, id))
+	}
+	return err
 }
 
 func (s *session) deleteTopics(ctx context.Context, topics kadm.TopicDetails) error {
@@ -93,11 +107,15 @@ func (s *session) deleteGroup(ctx context.Context, g groupadmin.ListedGroup) err
 // deleteSchemas fails for a subject that another refers to, and so has to be repeated.
 func (s *session) deleteSchemas(ctx context.Context) error {
 	r := registry.OverKafka(s.cl)
+	if err := cmp.Or(r.DeleteMode(ctx, ""), r.DeleteConfig(ctx, "")); err != nil {
+		return err
+	}
 	for _, permanent := range []bool{false, true} {
 		subjects, err := r.Subjects(ctx, "", permanent)
 		for _, subject := range subjects {
+			modeErr := r.DeleteMode(ctx, subject) // it may be read-only
 			_, deleteErr := r.DeleteSubject(ctx, subject, permanent)
-			err = cmp.Or(err, deleteErr)
+			err = cmp.Or(err, modeErr, deleteErr)
 		}
 		if err != nil {
 			return err

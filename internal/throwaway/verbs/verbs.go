@@ -43,6 +43,8 @@ type command struct {
 	To              int32  `json:"to"`
 	Count           int    `json:"count"`
 	TimeoutMs       int64  `json:"timeout_ms"`
+
+	Baseline baseline `json:"baseline"`
 }
 
 // session runs one command.
@@ -57,11 +59,11 @@ type session struct {
 var verbs = map[string]func(*session, context.Context) (Answer, error){
 	"move_leader": (*session).moveLeader, "move_coordinator": (*session).moveCoordinator,
 	"rebalance": (*session).rebalance, "fence": (*session).fence, "records": (*session).records,
-	"await_caught_up": (*session).awaitCaughtUp, "reset": (*session).reset,
+	"await_caught_up": (*session).awaitCaughtUp, "reset": (*session).reset, Baseline: (*session).baseline,
 }
 
-// Has reports whether Run knows a verb.
-func Has(do string) bool { return verbs[do] != nil }
+// Has reports whether a test can use a verb.
+func Has(do string) bool { return verbs[do] != nil && do != Baseline }
 
 // Run executes a line of JSON. applied is the file of --apply, or nil.
 func Run(ctx context.Context, access local.Admin, applied *apply.File, line []byte) (Answer, error) {
@@ -71,7 +73,7 @@ func Run(ctx context.Context, access local.Admin, applied *apply.File, line []by
 	if err := decoder.Decode(&s.command); err != nil {
 		return nil, fmt.Errorf("the command is malformed: %w", err)
 	}
-	if !Has(s.Do) {
+	if verbs[s.Do] == nil {
 		return nil, fmt.Errorf("there is no command %.40q", s.Do)
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(s.TimeoutMs)*time.Millisecond, defaultTimeout))
