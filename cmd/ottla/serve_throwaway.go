@@ -50,7 +50,8 @@ func (t *throwawayFlags) add(c *cobra.Command) {
 	c.Flags().BoolVar(&t.secure, "secure", false,
 		"with --nodes, turn on TLS, SCRAM and ACLs, and print the settings of a super user")
 	c.Flags().IntVar(&t.port, "port", 0,
-		"with --nodes, the first node's `PORT` for Kafka clients; the other nodes take the next ones (default: free ports)")
+		"with --nodes, the first node's `PORT` for Kafka clients; the other nodes take the next ones "+
+			"(default: free ports)")
 	c.Flags().IntVar(&t.memberOf, throwaway.MemberFlag, 0, "")
 	c.Flags().Lookup(throwaway.MemberFlag).Hidden = true
 }
@@ -165,7 +166,8 @@ func (f *serveFlags) runThrowawayNode(c *cobra.Command, wanted *apply.File, pare
 		if isMember { // the parent asks nothing before it has read the addresses
 			go func() {
 				member := throwaway.Member{ID: f.nodeID, Admin: access, Applied: wanted}
-				if err := member.Serve(c.Context(), c.InOrStdin(), c.OutOrStdout()); err != nil && os.Getppid() == parent {
+				err := member.Serve(c.Context(), c.InOrStdin(), c.OutOrStdout())
+				if err != nil && os.Getppid() == parent {
 					n.Logger.Error("cannot answer the parent process", "error", err)
 				}
 			}()

@@ -105,7 +105,10 @@ export interface Cluster extends AsyncDisposable {
   records(topic: string, options?: { count?: number; timeoutMs?: number }): Promise<KafkaRecord[]>;
   /** Waits (by default for 30 s) until a group or a queue has committed all that its topics have. */
   awaitCaughtUp(group: string, options?: { timeoutMs?: number }): Promise<void>;
-  /** Ends all faults, restarts killed nodes, and deletes topics, groups and schemas. `apply` is applied again. */
+  /**
+   * Ends all faults, restarts killed nodes, and undoes what tests have made: topics, groups, schemas, open
+   * transactions, users, ACLs, quotas and dynamic configs. `apply` is applied again.
+   */
   reset(): Promise<void>;
   /** Stops the nodes and removes their data. Further calls do nothing. */
   stop(): Promise<void>;

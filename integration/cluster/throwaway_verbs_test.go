@@ -99,7 +99,8 @@ func TestAResetLeavesOnlyWhatTheFileHas(t *testing.T) {
 		r.send("a")
 		r.createTopic("other", 1)
 		repartitionRig{mergeRig: r}.beginTransaction("open")
-		_, err = adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "message.max.bytes", Value: new("9999")}})
+		limit := kadm.AlterConfig{Name: "message.max.bytes", Value: new("9999")}
+		_, err = adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{limit})
 		r.check(err)
 		_, err = adm.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{
 			{User: "bob", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"},

@@ -159,7 +159,8 @@ func TestAThrowawayClusterWithALoginAndACLsNeedsNoSuperUser(t *testing.T) {
 	c := startThrowaway(t, "--nodes=1", "--set=authorizer.class.name="+config.StandardAuthorizer,
 		"--set=listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT", "--set=sasl.enabled.mechanisms=PLAIN",
 		"--set=sasl.mechanism.inter.broker.protocol=PLAIN", "--set=listener.name.plaintext.plain.sasl.jaas.config="+
-			`org.apache.kafka.common.security.plain.PlainLoginModule required username="n" password="n" user_n="n" user_a="a";`)
+			`org.apache.kafka.common.security.plain.PlainLoginModule required `+
+			`username="n" password="n" user_n="n" user_a="a";`)
 	c.do("restart 1")
 	cl := c.client(kgo.SASL(plain.Auth{User: "a", Pass: "a"}.AsMechanism()))
 	if err := c.produce(cl, "orders"); !strings.Contains(fmt.Sprint(err), "AUTHORIZATION") {
@@ -265,6 +266,22 @@ func TestAThrowawayNodeIsPausedUntilItsLastPauseEnds(t *testing.T) {
 		`{"do":`:                                  "not valid JSON",
 	} {
 		c.refuses(command, reason)
+	}
+}
+
+func TestNoRecordCrossesACutOfAThrowawayCluster(t *testing.T) {
+	t.Parallel()
+	c := startThrowaway(t, "--nodes=3")
+	_, err := kadm.NewClient(c.client()).CreateTopic(t.Context(), 1, 3, nil, "orders")
+	must(t, err)
+	c.do(`{"do":"move_leader","topic":"orders","to":1}`)
+	cl := c.client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	must(t, c.produce(cl, "orders"))
+	c.do(`{"do":"records","topic":"orders","count":1}`) // so the followers wait for the next one
+	c.do(`{"do":"cut","node":1}`)
+	must(t, c.produce(cl, "orders"))
+	if got := c.do(`{"do":"records","topic":"orders","count":1}`).Records; len(got) != 1 {
+		t.Errorf("the new leader has %d records", len(got))
 	}
 }
 

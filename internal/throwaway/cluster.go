@@ -102,7 +102,8 @@ func (c *Cluster) plan(o Options) error {
 			n.args = append(n.args, "--listen", n.Kafka)
 		}
 		if len(c.Nodes) > 1 {
-			n.args = append(n.args, "--join", strings.Join(seeds, ","), "--bootstrap-expect", strconv.Itoa(len(c.Nodes)))
+			n.args = append(n.args, "--join", strings.Join(seeds, ","),
+				"--bootstrap-expect", strconv.Itoa(len(c.Nodes)))
 		}
 		properties, err := json.Marshal(n.Properties)
 		if err := errors.Join(err, os.WriteFile(data+propertiesSuffix, properties, 0o600)); err != nil {

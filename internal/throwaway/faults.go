@@ -124,6 +124,7 @@ func (c *Cluster) unreachableFrom(n *Node) map[int32]string {
 
 // bestConnected returns a node that reaches the most nodes.
 func (c *Cluster) bestConnected() (best *Node, hasMajority bool) {
-	best = slices.MinFunc(c.Nodes, func(a, b *Node) int { return len(c.unreachableFrom(a)) - len(c.unreachableFrom(b)) })
-	return best, 2*len(c.unreachableFrom(best)) < len(c.Nodes)
+	missing := func(n *Node) int { return len(c.unreachableFrom(n)) }
+	best = slices.MinFunc(c.Nodes, func(a, b *Node) int { return missing(a) - missing(b) })
+	return best, 2*missing(best) < len(c.Nodes)
 }

@@ -105,7 +105,8 @@ func (n *Node) Launch() error {
 	}
 	exited := make(chan struct{})
 	p := &Process{
-		Process: cmd.Process, Exited: exited, ready: make(chan struct{}), requests: input, answers: make(chan []byte, 1),
+		Process: cmd.Process, Exited: exited, ready: make(chan struct{}),
+		requests: input, answers: make(chan []byte, 1),
 	}
 	n.process = p
 	go func() {

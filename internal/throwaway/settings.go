@@ -72,7 +72,8 @@ func (o *Options) check() error {
 
 func (o *Options) checkAdvertise() error {
 	if len(o.Advertise) > 0 && len(o.Advertise) != len(o.Nodes) {
-		return fmt.Errorf("--advertise needs one address for each node: it has %d for %d", len(o.Advertise), len(o.Nodes))
+		return fmt.Errorf("--advertise needs one address for each node: it has %d for %d",
+			len(o.Advertise), len(o.Nodes))
 	}
 	seen := map[string]bool{}
 	for _, address := range o.Advertise {
@@ -177,8 +178,9 @@ func (s *Security) addTo(settings ClientSettings) {
 	})
 	maps.Copy(settings.Java, map[string]string{
 		"security.protocol": "SASL_SSL", "ssl.truststore.type": "PEM", "ssl.truststore.location": s.CAFile,
-		"sasl.mechanism":   s.Mechanism,
-		"sasl.jaas.config": fmt.Sprintf("%s required username=%q password=%q;", sasl.ScramModule, s.Username, s.Password),
+		"sasl.mechanism": s.Mechanism,
+		"sasl.jaas.config": fmt.Sprintf("%s required username=%q password=%q;",
+			sasl.ScramModule, s.Username, s.Password),
 
 		"basic.auth.credentials.source": "USER_INFO", "basic.auth.user.info": s.Username + ":" + s.Password,
 	})

@@ -230,7 +230,10 @@ class Cluster:
         self._command("await_caught_up", group=group, timeout_ms=round(timeout * 1000))
 
     def reset(self) -> None:
-        """End all faults, restart killed nodes, and delete topics, groups and schemas. `apply` is applied again."""
+        """End all faults, restart killed nodes, and undo what tests have made. `apply` is applied again.
+
+        That covers topics, groups, schemas, open transactions, users, ACLs, quotas and dynamic configs.
+        """
         self._command("reset")
 
     def close(self) -> None:

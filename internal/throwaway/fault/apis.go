@@ -63,7 +63,8 @@ var apis = map[kmsg.Key]api{
 	})},
 	kmsg.ListOffsets: {byPartition, true, slices.Concat(ofLeader, ofEpoch, errs{kerr.OffsetNotAvailable})},
 	kmsg.Metadata: {byTopic, true, errs{
-		kerr.UnknownTopicOrPartition, kerr.LeaderNotAvailable, kerr.TopicAuthorizationFailed, kerr.InvalidTopicException,
+		kerr.UnknownTopicOrPartition, kerr.LeaderNotAvailable, kerr.TopicAuthorizationFailed,
+		kerr.InvalidTopicException,
 	}},
 	kmsg.OffsetCommit: {byPartition, false, slices.Concat(ofGeneration, ofOffsets, errs{
 		kerr.StaleMemberEpoch, kerr.InvalidCommitOffsetSize, kerr.RequestTimedOut,

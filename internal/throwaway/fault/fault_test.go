@@ -114,7 +114,8 @@ func TestAFaultOfProduceWritesWhatItsErrorSays(t *testing.T) {
 			c.rule.Request, c.rule.Topic, c.rule.Partition, c.rule.Times = "Produce", "a", new(int32(1)), new(1)
 			var failed []string
 			strikes := r.during(c.rule, func() { failed = r.produceToAll(c.opts...) })
-			if stored := r.stored(); strikes != 1 || !slices.Equal(failed, c.failed) || !slices.Equal(stored, c.stored) {
+			stored := r.stored()
+			if strikes != 1 || !slices.Equal(failed, c.failed) || !slices.Equal(stored, c.stored) {
 				t.Errorf("%d strikes, %v have failed, and the partitions end at %v", strikes, failed, stored)
 			}
 		})
@@ -198,7 +199,8 @@ func fill(v reflect.Value, name string) {
 		for field, value := range v.Fields() {
 			fill(value, field.Name)
 		}
-	case v.Kind() == reflect.Slice && slices.Contains([]string{"Topics", "Partitions", "Groups", "CoordinatorKeys"}, name):
+	case v.Kind() == reflect.Slice &&
+		slices.Contains([]string{"Topics", "Partitions", "Groups", "CoordinatorKeys"}, name):
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		fill(v.Index(0), "Topic")
 	case v.Kind() == reflect.Pointer && name == "Topic":

@@ -23,10 +23,11 @@ var errDropped = errors.New("a fault of the test has dropped the connection")
 
 // Intercepted returns the context with which a node of the cluster is started.
 func Intercepted(ctx context.Context, clusterDir string, nodeID int) context.Context {
-	return node.WithInterceptor(ctx, func(next server.Dispatcher, name func(protocol.TopicID) string) server.Dispatcher {
+	intercept := func(next server.Dispatcher, name func(protocol.TopicID) string) server.Dispatcher {
 		others := &interceptor{false, directory(clusterDir), nodeID, next, name}
 		return &interceptor{true, others.dir, nodeID, others, name}
-	})
+	}
+	return node.WithInterceptor(ctx, intercept)
 }
 
 // interceptor applies either the delays or all other rules, so that a request can both be slow and fail.
@@ -128,7 +129,8 @@ func (c *call) isMeantBy(r Rule) bool {
 	isLogin := c.key == kmsg.ApiVersions || c.key == kmsg.SASLHandshake || c.key == kmsg.SASLAuthenticate
 	isNamed := strings.EqualFold(r.Request, c.key.Name()) || (r.Request == "" && !isLogin)
 	isOfRequests := r.Do != Cut && r.Do != Pause && (r.Do == Delay) == c.delays
-	return isOfRequests && isNamed && (r.ClientID == "" || r.ClientID == c.ClientID) && (r.Node == 0 || r.Node == c.node)
+	return isOfRequests && isNamed &&
+		(r.ClientID == "" || r.ClientID == c.ClientID) && (r.Node == 0 || r.Node == c.node)
 }
 
 func (c *call) covers(r Rule, message any) bool {

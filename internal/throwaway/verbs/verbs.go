@@ -94,7 +94,8 @@ func Run(ctx context.Context, access local.Admin, applied *apply.File, line []by
 func (s *session) newClient(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(opts, kgo.SeedBrokers(s.access.Seeds()...), kgo.Dialer(s.access.Dial),
 		kgo.WithContext(ctx), kgo.ClientID("ottla-throwaway"), kgo.DisableClientMetrics(),
-		kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 4 * pollTime }))...)
+		kgo.MetadataMinAge(10*time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 4 * pollTime }))...)
 }
 
 // until repeats a check until it passes. When the time is over, it returns the last failure that was not due to that.
