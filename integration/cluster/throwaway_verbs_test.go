@@ -74,6 +74,7 @@ func TestATestFencesReadsAndWaitsForAGroup(t *testing.T) {
 		}
 		r.expectVerb(`{"do":"records","topic":"t"}`, `"key":"YQ==","value":"YQ==","headers":[]}]}`)
 		r.expectVerb(`{"do":"records","topic":"t","count":2,"timeout_ms":100}`, "has 1 of 2 records")
+		r.expectVerb(`{"do":"records","topic":"t","count":2,"timeout_ms":0}`, "at least 1 ms")
 
 		lost := make(chan struct{}, 10)
 		cl := r.all.client(t, kgo.ConsumeTopics("t"), kgo.ConsumerGroup("g"), kgo.DisableAutoCommit(),

@@ -4,7 +4,6 @@ package verbs
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -67,7 +66,7 @@ func Has(do string) bool { return verbs[do] != nil && do != Baseline }
 
 // Run executes a line of JSON. applied is the file of --apply, or nil.
 func Run(ctx context.Context, access local.Admin, applied *apply.File, line []byte) (Answer, error) {
-	s := session{access: access, applied: applied}
+	s := session{access: access, applied: applied, command: command{TimeoutMs: defaultTimeout.Milliseconds()}}
 	decoder := json.NewDecoder(bytes.NewReader(line))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&s.command); err != nil {
@@ -76,7 +75,10 @@ func Run(ctx context.Context, access local.Admin, applied *apply.File, line []by
 	if verbs[s.Do] == nil {
 		return nil, fmt.Errorf("there is no command %.40q", s.Do)
 	}
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(s.TimeoutMs)*time.Millisecond, defaultTimeout))
+	if s.TimeoutMs <= 0 {
+		return nil, errors.New("the timeout must be at least 1 ms")
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(s.TimeoutMs)*time.Millisecond)
 	defer cancel()
 	cl, err := s.newClient(ctx)
 	if err != nil {
