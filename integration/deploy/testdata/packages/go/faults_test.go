@@ -62,6 +62,7 @@ func client(t *testing.T, kafka *ottlatest.Cluster, options ...kgo.Opt) *kgo.Cli
 	t.Helper()
 	cl, err := kgo.NewClient(append(options, kgo.SeedBrokers(kafka.Brokers...), kgo.DefaultProduceTopic("applied"),
 		kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(10*time.Millisecond),
+		kgo.UnknownTopicRetries(-1), // with these short waits, the default four may be over before a topic is created
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }))...)
 	must(t, err)
 	t.Cleanup(cl.Close)
