@@ -92,9 +92,13 @@ func (p platform) goCommand(args ...string) *exec.Cmd {
 
 // coldPackages do no work for each record. They are compiled without inlining, which makes the binary smaller.
 var coldPackages = []string{
-	// The CLI and the console.
+	// The CLI, the console with its single sign-on, and the test broker.
 	"ottla/cmd/...", "ottla/internal/admin/...", "ottla/internal/console/...", "ottla/internal/demo",
 	"github.com/spf13/...", "go.yaml.in/...", "github.com/twmb/franz-go/pkg/kadm", "html/template", "text/template/...",
+	"ottla/internal/throwaway/...", "github.com/go-jose/...", "github.com/coreos/...", "golang.org/x/oauth2/...",
+	// Changes of the metadata, the assignments of Kafka Streams, and the restores of topics.
+	"ottla/controller/decide", "ottla/controller/balance/...", "ottla/group/streams/...",
+	"ottla/internal/storage/backup/restorer",
 	// Health and diagnostics.
 	"ottla/internal/health/...", "ottla/internal/meta/finding", "ottla/internal/meta/mirror/wording",
 	"github.com/prometheus/procfs/...", "internal/profile", "net/http/pprof",
@@ -116,7 +120,8 @@ func (r release) stageFiles(p platform) error {
 	if p.os == "linux" {
 		programs = append(programs, "./deploy/container")
 	}
-	build := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w " + r.ldflags, "-o", r.stage + "/"}
+	ldflags := "-s -w -funcalign=16 " + r.ldflags // amd64's default of 32 bytes adds half a megabyte of padding
+	build := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", ldflags, "-o", r.stage + "/"}
 	for _, pattern := range coldPackages {
 		build = append(build, "-gcflags="+pattern+"=-l")
 	}

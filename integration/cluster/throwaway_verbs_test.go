@@ -65,6 +65,7 @@ func TestATestMovesLeadersAndCoordinators(t *testing.T) {
 func TestATestFencesReadsAndWaitsForAGroup(t *testing.T) {
 	withMerge(t, 1, func(t *testing.T, r mergeRig) {
 		r.expectVerb(`{"do":"records","topic":"t"}`, "does not exist")
+		r.expectVerb(`{"do":"records","topic":"t","partition":1}`, `unknown field "partition"`)
 		r.expectVerb(`{"do":"fence","transactional_id":"txn"}`, "cannot find")
 		r.send("a")
 		txn := repartitionRig{mergeRig: r}.beginTransaction("aborted")

@@ -77,7 +77,8 @@ func dealRandomly(t *testing.T, random *rand.Rand, d *dealer, batches int) (all 
 		}
 		var header batch.Header
 		visitAll(t, whole, func(h *batch.Header, r *batch.Record) {
-			all = append(all, &dealt{describeRecord(r), from, -1, r.Offset, 0, slices.Clone(r.Key), h.Attributes.LogAppendTime()})
+			key := slices.Clone(r.Key)
+			all = append(all, &dealt{describeRecord(r), from, -1, r.Offset, 0, key, h.Attributes.LogAppendTime()})
 			byID[string(r.Headers.Last("id"))], header, ends[from] = all[len(all)-1], *h, r.Offset+1
 		})
 		if err := d.deal(from, &header, whole, log.Arrival{}); err != nil {

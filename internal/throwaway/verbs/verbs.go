@@ -3,12 +3,13 @@
 package verbs
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -55,29 +56,54 @@ type session struct {
 	applied *apply.File
 }
 
-var verbs = map[string]func(*session, context.Context) (Answer, error){
-	"move_leader": (*session).moveLeader, "move_coordinator": (*session).moveCoordinator,
-	"rebalance": (*session).rebalance, "fence": (*session).fence, "records": (*session).records,
-	"await_caught_up": (*session).awaitCaughtUp, "reset": (*session).reset, Baseline: (*session).baseline,
+// verb has the fields that it takes besides "do" and "timeout_ms", with spaces between them.
+type verb struct {
+	run    func(*session, context.Context) (Answer, error)
+	fields string
+}
+
+var verbs = map[string]verb{
+	"move_leader":      {(*session).moveLeader, "topic partition to"},
+	"move_coordinator": {(*session).moveCoordinator, "group transactional_id to"},
+	"rebalance":        {(*session).rebalance, "group"},
+	"fence":            {(*session).fence, "transactional_id"},
+	"records":          {(*session).records, "topic count"},
+	"await_caught_up":  {(*session).awaitCaughtUp, "group"},
+	"reset":            {(*session).reset, "baseline"},
+	Baseline:           {(*session).baseline, ""},
+}
+
+// parse refuses a field that the verb would ignore.
+func parse(line []byte) (command, error) {
+	c := command{TimeoutMs: defaultTimeout.Milliseconds()}
+	var fields map[string]json.RawMessage
+	if err := cmp.Or(json.Unmarshal(line, &fields), json.Unmarshal(line, &c)); err != nil {
+		return c, fmt.Errorf("the command is malformed: %w", err)
+	}
+	if verbs[c.Do].run == nil {
+		return c, fmt.Errorf("there is no command %.40q", c.Do)
+	}
+	for name := range fields {
+		if !slices.Contains(strings.Fields("do timeout_ms "+verbs[c.Do].fields), name) {
+			return c, fmt.Errorf("%s has the unknown field %.40q", c.Do, name)
+		}
+	}
+	if c.TimeoutMs <= 0 {
+		return c, errors.New("the timeout must be at least 1 ms")
+	}
+	return c, nil
 }
 
 // Has reports whether a test can use a verb.
-func Has(do string) bool { return verbs[do] != nil && do != Baseline }
+func Has(do string) bool { return verbs[do].run != nil && do != Baseline }
 
 // Run executes a line of JSON. applied is the file of --apply, or nil.
 func Run(ctx context.Context, access local.Admin, applied *apply.File, line []byte) (Answer, error) {
-	s := session{access: access, applied: applied, command: command{TimeoutMs: defaultTimeout.Milliseconds()}}
-	decoder := json.NewDecoder(bytes.NewReader(line))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&s.command); err != nil {
-		return nil, fmt.Errorf("the command is malformed: %w", err)
+	c, err := parse(line)
+	if err != nil {
+		return nil, err
 	}
-	if verbs[s.Do] == nil {
-		return nil, fmt.Errorf("there is no command %.40q", s.Do)
-	}
-	if s.TimeoutMs <= 0 {
-		return nil, errors.New("the timeout must be at least 1 ms")
-	}
+	s := session{access: access, applied: applied, command: c}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(s.TimeoutMs)*time.Millisecond)
 	defer cancel()
 	cl, err := s.newClient(ctx)
@@ -86,7 +112,7 @@ func Run(ctx context.Context, access local.Admin, applied *apply.File, line []by
 	}
 	defer cl.Close()
 	s.cl, s.adm = cl, kadm.NewClient(cl)
-	answer, err := verbs[s.Do](&s, ctx)
+	answer, err := verbs[s.Do].run(&s, ctx)
 	if answer == nil {
 		answer = Answer{}
 	}
