@@ -97,7 +97,7 @@ var coldPackages = []string{
 	"github.com/spf13/...", "go.yaml.in/...", "github.com/twmb/franz-go/pkg/kadm", "html/template", "text/template/...",
 	"ottla/internal/throwaway/...", "github.com/go-jose/...", "github.com/coreos/...", "golang.org/x/oauth2/...",
 	// Changes of the metadata, the assignments of Kafka Streams, and the restores of topics.
-	"ottla/controller/decide", "ottla/controller/balance/...", "ottla/group/streams/...",
+	"ottla/controller/decide", "ottla/controller/placement", "ottla/group/streams/...",
 	"ottla/internal/storage/backup/restorer",
 	// Health and diagnostics.
 	"ottla/internal/health/...", "ottla/internal/meta/finding", "ottla/internal/meta/mirror/wording",
