@@ -60,9 +60,10 @@ func (d *decision) planSwap(r swapRequest) (*topicrestore.Swap, error) {
 	switch {
 	case r.Merge && r.Replace:
 		return nil, protocol.Errorf(kerr.InvalidRequest, "A restore cannot both merge and replace.")
+	case other != nil && d.view.InRepartition(other):
+		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Topic %s is being repartitioned.", r.name)
 	case other != nil:
-		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Another restore or a repartition is about to replace "+
-			"topic %s.", r.name)
+		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Another topic is being restored as %s.", r.name)
 	case d.view.MetadataLevel() < record.LevelOfSafeDefaults:
 		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Another topic has the name %s, or has had it. Choose "+
 			"another name with --as, or finalize the upgrade and repeat the command.", r.name)
