@@ -26,7 +26,7 @@ jobs:
           cache: false # a release takes nothing from other runs
       - uses: ./.github/actions/toolchains
       - run: make dist VERSION="${GITHUB_REF_NAME#v}"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: ottla-${{ github.ref_name }}
           path: dist/

@@ -61,6 +61,14 @@ spec:
     cleanup.policy: compact,delete
 `
 
+func TestApplyIgnoresTheEmptyKeysOfAKafkaTopic(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	rendered, _, _ := strings.Cut(kafkaTopic, "spec:")
+	b.prints(t, "apply -f "+yamlFile(t, rendered+"spec:\n  topicName:\n  partitions:\n  replicas: ~\n  config:\n"))
+	b.prints(t, "topic list", "orders")
+}
+
 func TestApplyTakesStrimzisKafkaTopics(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)

@@ -127,7 +127,7 @@ func (p *parser) decodeKafkaTopic(n *yaml.Node, f *File) {
 	}
 	var spec kafkaTopicSpec
 	if given := p.field(n, "spec"); given != nil {
-		p.decode(withoutEmptyConfig(given), "spec", reflect.ValueOf(&spec).Elem())
+		p.decode(withoutEmptyKeys(given), "spec", reflect.ValueOf(&spec).Elem())
 	}
 	name := cmp.Or(spec.TopicName, p.text(n, "metadata", "name"))
 	isManaged := p.text(n, "metadata", "annotations", "strimzi.io/managed") != "false"
@@ -152,14 +152,17 @@ func (p *parser) decodeKafkaTopic(n *yaml.Node, f *File) {
 	})
 }
 
-// withoutEmptyConfig drops a "config:" without a value, which templates render and Kubernetes ignores.
-func withoutEmptyConfig(spec *yaml.Node) *yaml.Node {
-	for i := 0; spec.Kind == yaml.MappingNode && i < len(spec.Content); i += 2 {
-		if spec.Content[i].Value == "config" && spec.Content[i+1].Tag == "!!null" {
-			trimmed := *spec
-			trimmed.Content = slices.Concat(spec.Content[:i], spec.Content[i+2:])
-			return &trimmed
+// withoutEmptyKeys drops the keys without a value, which templates render and Kubernetes ignores.
+func withoutEmptyKeys(spec *yaml.Node) *yaml.Node {
+	if spec.Kind != yaml.MappingNode {
+		return spec
+	}
+	trimmed := *spec
+	trimmed.Content = nil
+	for pair := range slices.Chunk(spec.Content, 2) {
+		if pair[1].Tag != "!!null" {
+			trimmed.Content = append(trimmed.Content, pair...)
 		}
 	}
-	return spec
+	return &trimmed
 }

@@ -127,7 +127,8 @@ func (p *planner) planPartitions(ctx context.Context, t *topic, live liveTopic) 
 	}
 	line := t.lineOf("partitions")
 	if t.Partitions < live.partitions {
-		p.failf(line, "topic %s has %d partitions, and cannot shrink to %d", t.Name, live.partitions, t.Partitions)
+		p.failf(line, "topic %s has %d partitions, and cannot shrink to %d; `ottla topic repartition` can do that",
+			t.Name, live.partitions, t.Partitions)
 		return
 	}
 	outcome := func(results kadm.CreatePartitionsResponses, err error) error {
