@@ -17,7 +17,7 @@ import (
 )
 
 func TestAStandbyFromTheShell(t *testing.T) {
-	runSections(t, newShell(t), "docs/operate/standby.md docs/operate/failover.md", "Setup",
+	runSections(t, newShell(t), "docs/operate/standby.md", "Setup",
 		"1. Fence the primary", "2. Promote the standby", "4. Move the clients", "6. Make a new standby")
 }
 

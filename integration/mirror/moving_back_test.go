@@ -2,7 +2,7 @@
 
 package mirror
 
-// This file runs the commands of docs/start/moving-back.md.
+// This file runs the commands below "Moving back" in docs/start/migrating.md.
 
 import (
 	"context"
@@ -43,7 +43,7 @@ func (e endpoint) expectCommitted(want int64) {
 // runManual runs the code block of the manual that has a text. connect is the address of a Connect worker.
 func (s *oldSource) runManual(c *cluster, text, connect string) {
 	s.t.Helper()
-	page, err := os.ReadFile("../../docs/start/moving-back.md")
+	page, err := os.ReadFile("../../docs/start/migrating.md")
 	need(s.t, err)
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1)
 	i := slices.IndexFunc(blocks, func(block []string) bool { return strings.Contains(block[1], text) })
