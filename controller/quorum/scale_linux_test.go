@@ -22,7 +22,7 @@ var (
 	scaleRestarts   = flag.Int("restarts", 1, "brokers that the rolling restart covers")
 )
 
-// TestScale prints the figures of docs/reference/limits.md.
+// TestScale prints the figures of controller/DESIGN.md.
 func TestScale(t *testing.T) {
 	if *scalePartitions == 0 {
 		t.Skip("a measurement: set -partitions")

@@ -5,7 +5,7 @@ global:
   scrape_interval: 15s
   evaluation_interval: 15s
 
-# Add jmx-names.yml for dashboards and alerts that were written for Kafka (docs/operate/jmx-names.md).
+# Add jmx-names.yml for dashboards and alerts that were written for Kafka (docs/operate/monitoring.md).
 rule_files: [alerts.yml]
 
 scrape_configs:
@@ -15,7 +15,7 @@ scrape_configs:
   - job_name: ottla
     static_configs:
       - targets: [127.0.0.1:9080, 127.0.0.1:9180, 127.0.0.1:9280]
-    # For a secured cluster (docs/operate/tls.md):
+    # For a secured cluster (docs/operate/monitoring.md):
     # scheme: https
     # tls_config: {ca_file: ca.pem}
     # basic_auth: {username: prometheus, password_file: prometheus.password}

@@ -101,7 +101,7 @@ func (p *securedPair) commandsUseJavaFiles(t *testing.T) {
 
 // The subscription and the Java client's series are those of the manual's example.
 func (p *securedPair) pushedMetricsAreExported(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operate/client-metrics.md")
+	page, err := os.ReadFile("../../docs/operate/monitoring.md")
 	need(t, err)
 	example := regexp.MustCompile(`(?s)ottla config set (\S+) (metrics=\S+).*\n(kafka_client_\w+)\{`).FindStringSubmatch(string(page))
 	if example == nil {

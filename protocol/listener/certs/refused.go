@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// This file names the algorithms that are refused on purpose. docs/operate/tls.md lists them.
+// This file names the algorithms that are refused on purpose. docs/operate/security.md lists them.
 
 var errUnsupportedKey = errors.New("use an RSA, EC (P-256, P-384 or P-521) or Ed25519 key")
 

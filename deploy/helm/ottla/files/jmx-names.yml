@@ -1,5 +1,5 @@
 # Recording rules that give ottla's metrics the names that Kafka's have under the JMX exporter's usual rules.
-# docs/operate/jmx-names.md says how to install them, and what differs from Kafka.
+# docs/operate/monitoring.md says how to install them, and what differs from Kafka.
 #
 # Each rule keeps the labels of the scrape target. The Helm chart adds a job to every selector, so each must
 # begin with ottla's prefix.
