@@ -36,7 +36,7 @@ func newLakeShell(t *testing.T) (s *shell, python, defineDuckDB string) {
 
 func TestClientExampleTables(t *testing.T) {
 	s, python, defineDuckDB := newLakeShell(t)
-	_, blocks := parse(read(t, gettingStarted) + read(t, tablesPage) + read(t, "docs/reference/table-readers.md"))
+	_, blocks := parse(read(t, gettingStarted) + read(t, tablesPage))
 	text := func(heading, language string) string {
 		i := slices.IndexFunc(blocks, func(b block) bool { return b.heading == heading && b.language == language })
 		if i < 0 {
