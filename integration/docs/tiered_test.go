@@ -7,11 +7,11 @@ import (
 
 const (
 	tieredPage       = "docs/use/tiered-storage.md"
-	storeRestorePage = "docs/operate/restore-from-store.md"
+	storeRestorePage = "docs/operate/recovery.md"
 )
 
 func TestTieredStorageFromTheShell(t *testing.T) {
-	runSections(t, newShell(t), gettingStarted+" "+tieredPage+" docs/operate/lost-objects.md", "Start a node",
+	runSections(t, newShell(t), gettingStarted+" "+tieredPage+" docs/operate/recovery.md", "Start a node",
 		"Start on one node", "Switching on and off", "1. Find what is missing")
 }
 
