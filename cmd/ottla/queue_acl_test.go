@@ -37,7 +37,7 @@ func (u queueUser) isDenied(line string) {
 	u.fails("AUTHORIZATION_FAILED", u.as(u.name, u.password, line)...)
 }
 
-// The ACLs are those of the table in docs/reference/queue-acls.md.
+// The ACLs are those of the table in docs/use/queues.md#acls.
 func TestQueueCommandsNeedTheDocumentedACLs(t *testing.T) {
 	b := startSecuredBroker(t)
 	owner := newQueueUser(b, "owner", "read,alter-configs group/jobs", "create,read topic/work",

@@ -10,6 +10,8 @@ import (
 	"testing"
 )
 
+const sqsPage = "docs/use/sqs.md"
+
 // runSQSExample saves the example with this heading as a file, and runs a command with the manual's variables and
 // nothing of the developer's AWS setup.
 func runSQSExample(t *testing.T, heading, file, install, command string) {
@@ -19,11 +21,11 @@ func runSQSExample(t *testing.T, heading, file, install, command string) {
 		return strings.HasPrefix(v, "AWS_") || strings.HasPrefix(v, "CELERY_")
 	})
 	s.env = append(s.env, "HOME="+s.dir, "AWS_EC2_METADATA_DISABLED=true", "no_proxy=localhost,127.0.0.1")
-	_, blocks := parse(read(t, workersPage))
+	_, blocks := parse(read(t, sqsPage))
 	codeUnder := func(heading string) string {
 		i := slices.IndexFunc(blocks, func(b block) bool { return b.heading == heading })
 		if i < 0 {
-			t.Fatalf("%s has no code under %q", workersPage, heading)
+			t.Fatalf("%s has no code under %q", sqsPage, heading)
 		}
 		return blocks[i].text + "\n"
 	}

@@ -9,10 +9,10 @@ import (
 	"ottla/protocol/queueheader"
 )
 
-const workersPage = "docs/use/queue-clients.md"
+const workersPage = "docs/use/queues.md"
 
 func TestQueuesFromTheShell(t *testing.T) {
-	pages := gettingStarted + " docs/use/queues.md docs/use/queue-features.md " + workersPage
+	pages := gettingStarted + " " + workersPage
 	runSections(t, newShell(t), pages, "Start a node", "A first queue", "Dead letters",
 		"Filters", "When a queue does not move", "Running a command for each record", "Request and reply")
 }
