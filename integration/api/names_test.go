@@ -35,9 +35,14 @@ var (
 	commandHeading = regexp.MustCompile("^#+ `?(ottla[a-z -]*)`?$")
 	firstCell      = regexp.MustCompile("^\\| `([^`]+)`")
 	flagName       = regexp.MustCompile(`(?:^|, )(--?[a-zA-Z][\w-]*)`)
+
+	// After 1.0, the pages have lists in place of tables. A default or labels may follow an item's name.
+	listItem   = regexp.MustCompile("^- `([^`={]+)")
+	listedFlag = regexp.MustCompile("[`/](--?[a-zA-Z][\\w-]*)")
 )
 
-// namesIn lists the commands of a reference page, each command's flags, and the names that begin its other table rows.
+// namesIn lists the commands of a reference page, each command's flags, and the names that begin its other
+// table rows and list items.
 func namesIn(t *testing.T, dir, page string) (names []string) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, page))
@@ -49,6 +54,12 @@ func namesIn(t *testing.T, dir, page string) (names []string) {
 		if m := commandHeading.FindStringSubmatch(line); m != nil {
 			command = m[1]
 			names = append(names, command)
+		} else if m := listItem.FindStringSubmatch(line); m != nil {
+			names = append(names, m[1])
+			_, flags, _ := strings.Cut(line, " Flags: ")
+			for _, flag := range listedFlag.FindAllStringSubmatch(flags, -1) {
+				names = append(names, m[1]+" "+flag[1])
+			}
 		} else if m := firstCell.FindStringSubmatch(line); m != nil && !strings.HasPrefix(m[1], "-") {
 			names = append(names, m[1])
 		} else if m != nil {

@@ -10,10 +10,10 @@ import (
 
 func TestGeneratedFindingsReference(t *testing.T) {
 	var areas []string
-	tables := map[string]*table{}
+	items := map[string]string{}
 	for _, r := range finding.Rows() {
-		if tables[r.Area()] == nil {
-			areas, tables[r.Area()] = append(areas, r.Area()), newTable("kind", "severity", "meaning", "advice", "ends when")
+		if items[r.Area()] == "" {
+			areas = append(areas, r.Area())
 		}
 		severity := string(r.Severity)
 		switch {
@@ -22,12 +22,15 @@ func TestGeneratedFindingsReference(t *testing.T) {
 		case r.Passes && r.Severity != finding.Notice:
 			severity += ", passes"
 		}
-		advice := strings.NewReplacer("{node}", "NODE", "{name}", "NAME").Replace(r.Advice)
-		tables[r.Area()].row(code(string(r.Kind)), severity, r.Meaning, advice, r.Ends)
+		text := r.Meaning
+		if r.Ends != "" {
+			text += " Ends when " + r.Ends + "."
+		}
+		items[r.Area()] += item(string(r.Kind), text, severity)
 	}
 	var sections []string
 	for _, area := range areas {
-		sections = append(sections, fmt.Sprintf("### %s\n\n%s", area, tables[area]))
+		sections = append(sections, fmt.Sprintf("### %s\n\n%s", area, items[area]))
 	}
 	Generated(t, "docs/reference/health.md", "findings", strings.Join(sections, "\n"))
 }

@@ -3,6 +3,7 @@ package docs
 import (
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -64,24 +65,21 @@ func parse(page string) (prose string, blocks []block) {
 	return text.String(), blocks
 }
 
-// table builds a Markdown table.
-type table struct{ strings.Builder }
-
-func newTable(columns ...string) *table {
-	t := &table{}
-	t.row(columns...)
-	t.WriteString(strings.Repeat("|---", len(columns)) + "|\n")
-	return t
-}
-
-var cellEscaper = strings.NewReplacer("|", `\|`, "<", "&lt;", "__consumer_offsets", "`__consumer_offsets`",
+var textEscaper = strings.NewReplacer("<", "&lt;", "__consumer_offsets", "`__consumer_offsets`",
 	"__transaction_state", "`__transaction_state`")
 
-func (t *table) row(cells ...string) {
-	for _, cell := range cells {
-		t.WriteString("| " + cellEscaper.Replace(cell) + " ")
+// item formats one line of a generated list, without the parts that are empty. integration/api reads
+// the name from it.
+func item(name, text string, notes ...string) string {
+	line := "- " + code(name)
+	notes = slices.DeleteFunc(slices.Clone(notes), func(note string) bool { return note == "" })
+	if len(notes) > 0 {
+		line += " (" + strings.Join(notes, "; ") + ")"
 	}
-	t.WriteString("|\n")
+	if text != "" {
+		line += ": " + textEscaper.Replace(text)
+	}
+	return line + "\n"
 }
 
 // code formats names as inline code, separated by commas.

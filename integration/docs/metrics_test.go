@@ -49,12 +49,20 @@ func TestGeneratedMetricsReference(t *testing.T) {
 			}
 		}
 	}
-	rows := newTable("metric", "type", "labels", "description")
+	var items strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(metrics)) {
 		m := metrics[name]
-		rows.row(code(name), m.kind, code(slices.Sorted(maps.Keys(m.labels))...), m.help)
+		kind := m.kind
+		if isTotal := strings.HasSuffix(name, "_total"); (isTotal && kind == "counter") || (!isTotal && kind == "gauge") {
+			kind = "" // the page states this rule
+		}
+		if len(m.labels) > 0 {
+			name += "{" + strings.Join(slices.Sorted(maps.Keys(m.labels)), ",") + "}"
+		}
+		summary, _, _ := strings.Cut(m.help, ". ")
+		items.WriteString(item(name, strings.TrimSuffix(summary, ".")+".", kind))
 	}
-	Generated(t, "docs/reference/metrics.md", "metrics", rows.String())
+	Generated(t, "docs/reference/metrics.md", "metrics", items.String())
 }
 
 // parseMetrics reads ottla's own metrics from Prometheus's text format.

@@ -56,7 +56,7 @@ func graph(all []source) string {
 }
 
 func TestGeneratedImportGraph(t *testing.T) {
-	docs.Generated(t, "docs/reference/imports.md", "graph", graph(sources(t)))
+	docs.Generated(t, "integration/tidy/IMPORTS.md", "graph", graph(sources(t)))
 }
 
 // A table row of a DESIGN.md that starts with `name` names a file that exists, unless it is about a variable (`NAME=`).
