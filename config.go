@@ -33,7 +33,7 @@ type Config struct {
 	BootstrapExpect int
 	// Secret authenticates the nodes of a cluster to each other: one line of at least 16 characters.
 	// Empty means ottla.cluster.secret of Properties, else the secret in the data directory, which a new
-	// cluster generates. With Kafka's quorum settings, nodes can do without; see docs/operate/listeners.md.
+	// cluster generates. With Kafka's quorum settings, nodes can do without; see docs/operate/settings.md#listeners.
 	Secret string
 	// Storage is the object store of tiered topics: a file://, s3://, az:// or gs:// URL. Empty means
 	// ottla.storage.url of Properties, else the directory ottla.objects in the data directory.

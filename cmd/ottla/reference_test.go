@@ -40,10 +40,10 @@ scripts, use ´--output json´ where a command has it. ´ottla --version´ print
 | ´OTTLA_CLIENT_PASSWORD´ | the password, unless ´--sasl-password-file´ is given |
 | ´OTTLA_CLIENT_MECHANISM´ | default of ´--sasl-mechanism´ |
 | ´OTTLA_CLIENT_TOKEN´ | the OAUTHBEARER token, unless ´--sasl-token-file´ is given |
-| ´OTTLA_RECORD_´ | starts the names of the variables that ´ottla consume --exec´ sets for its command: see [Queue clients](../use/queue-clients.md) |
+| ´OTTLA_RECORD_´ | starts the names of the variables that ´ottla consume --exec´ sets for its command: see [Queues](../use/queues.md#writing-a-worker) |
 | ´OTTLA_SECRET´ | the cluster's secret for ´ottla serve´, unless ´--secret-file´ is given. No flag takes the secret itself, because other users of a host can read a command line. |
 | ´GOMEMLIMIT´, ´GOMAXPROCS´ | the Go runtime's limits; if set, ´ottla serve´ leaves them as they are |
-| ´KAFKA_*´, other ´OTTLA_*´, ´CLUSTER_ID´ | properties for ´ottla serve´: see [Listeners](../operate/listeners.md) |
+| ´KAFKA_*´, other ´OTTLA_*´, ´CLUSTER_ID´ | properties for ´ottla serve´: see [Containers](../start/containers.md#variables) |
 
 ## Exit codes
 

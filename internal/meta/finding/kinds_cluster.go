@@ -15,12 +15,12 @@ var (
 		Advice:  "Check the network between it and the controllers",
 		Ends:    "the node has caught up"})
 	SecondCluster = cluster.add("second_cluster", Row{Severity: Problem,
-		Meaning: "A cluster that was [recovered](../operate/lost-quorum.md) from this one, or bootstrapped beside " +
+		Meaning: "A cluster that was [recovered](../operate/recovery.md#lost-quorum) from this one, or bootstrapped beside " +
 			"it, runs too.",
 		Advice: "Stop one of the two clusters",
 		Ends:   "one of them has stopped"})
 	OldNode = cluster.add("old_node", Row{Severity: Problem,
-		Meaning: "A node runs the cluster from before a [recovery](../operate/lost-quorum.md).",
+		Meaning: "A node runs the cluster from before a [recovery](../operate/recovery.md#lost-quorum).",
 		Advice:  "Stop that node, and then empty or rejoin it",
 		Ends:    "the node has stopped"})
 	Unavailable = cluster.add("unavailable", Row{Severity: Problem,
@@ -29,7 +29,7 @@ var (
 		Ends:    "the partition has a leader"})
 	SteppedAside = cluster.add("stepped_aside", Row{Severity: Problem,
 		Meaning: "A broker is much slower than its peers or out of their reach, so [others work in its " +
-			"place](../operate/sick-node.md).",
+			"place](../operate/operations.md#a-sick-node).",
 		Advice: "Check its host; it returns by itself once it has been well for a while",
 		Ends:   "the broker has returned"})
 	Down = cluster.add("down", Row{Severity: Problem,
@@ -49,7 +49,7 @@ var (
 		Advice:  "That takes a few seconds; if the node does not appear, its log has the reason",
 		Ends:    "the node has registered, or 30 seconds have passed"})
 	MetadataFull = cluster.add("metadata_full", Row{Severity: Problem,
-		Meaning: "The [metadata](../operate/sizing.md#the-size-of-the-metadata) takes 224 MiB or more, so new " +
+		Meaning: "The [metadata](../operate/operations.md#the-size-of-the-metadata) takes 224 MiB or more, so new " +
 			"partitions are refused.",
 		Advice: "Delete and purge unused topics, or delete configs and ACLs",
 		Ends:   "the metadata is smaller"})
@@ -162,11 +162,11 @@ var (
 // The kinds about recovery, the trash and upgrades.
 var (
 	OldNodeStopped = upkeep.add("old_node_stopped", Row{Severity: Notice, Passes: true,
-		Meaning: "A node from before a [recovery](../operate/lost-quorum.md) has run, and has stopped.",
+		Meaning: "A node from before a [recovery](../operate/recovery.md#lost-quorum) has run, and has stopped.",
 		Advice:  "Empty its data directory, or rejoin it",
 		Ends:    "the node has rejoined, or you dismiss it"})
 	RecoveryIncomplete = upkeep.add("recovery_incomplete", Row{Severity: Problem,
-		Meaning: "A [recovery](../operate/lost-quorum.md#tiered-and-diskless-topics) has undone deletions or changes" +
+		Meaning: "A [recovery](../operate/recovery.md#tiered-and-diskless-topics) has undone deletions or changes" +
 			" of access, or could not check what the store has lost. It is a notice unless ACLs or credentials " +
 			"are affected. It names at most 100 each of the topics, ACLs and" +
 			" credentials, and misses the changes of the last 10 seconds.",

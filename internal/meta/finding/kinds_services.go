@@ -34,7 +34,7 @@ var (
 		Meaning: "A broker runs on a copy of its files, and [pushes nothing](../use/push.md#after-a-restore).",
 		Ends:    "you delete `push.origin`"})
 	QueueOrphaned = service.add("queue_orphaned", Row{Severity: Problem,
-		Meaning: "The [owner of a queue](queue-acls.md#owners) is deleted.",
+		Meaning: "The [owner of a queue](../use/queues.md#owners) is deleted.",
 		Ends:    "another user has configured the queue"})
 	TeamFull = service.add("team_full", Row{Severity: Warning, Passes: true,
 		Meaning: "A [team](../operate/teams.md#limits) has reached its limit of bytes. Other teams are not affected.",

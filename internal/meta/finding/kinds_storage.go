@@ -141,13 +141,13 @@ var (
 		Advice:  "Nothing is lost, but queries must read both columns",
 		Ends:    "you dismiss it"})
 	TableRenamed = storage.add("table_renamed", Row{Severity: Notice, Passes: true,
-		Meaning: "[Protobuf fields of different names](table-columns.md#renamed-protobuf-fields) share a column.",
+		Meaning: "[Protobuf fields of different names](../use/tables.md#renamed-protobuf-fields) share a column.",
 		Advice: "That is right for a renamed field. If it means something else, queries must tell the rows apart by" +
 			" their schema_id",
 		Ends: "you dismiss it"})
 	TableIncomplete = storage.add("table_incomplete", Row{Severity: Notice, Passes: true,
-		Meaning: "A column could not hold a valid value, so a row is [incomplete](table-columns.md); or an upsert " +
-			"table cannot be sure of a [large unchanged value](upserts.md#unchanged-large-values).",
+		Meaning: "A column could not hold a valid value, so a row is [incomplete](../use/tables.md#columns); or an upsert " +
+			"table cannot be sure of a [large unchanged value](../use/upsert-tables.md#unchanged-large-values).",
 		Advice: "Such a row has an incomplete_reason, and the record's bytes in the column value",
 		Ends:   "you dismiss it; further values that do not fit do not bring it back"})
 	TableKeysChanged = storage.add("table_keys_changed", Row{Severity: Notice, Passes: true,
@@ -196,14 +196,14 @@ var (
 		Advice:  "Stop the node, copy the store to a bucket or another disk, and start with --storage URL",
 		Ends:    "the store has moved"})
 	TableCatalogLocation = storage.add("table_catalog_location", Row{Severity: Notice, Passes: true, SetUp: true,
-		Meaning: "The external catalog has another [location](table-readers.md#vended-credentials) for a table, so " +
+		Meaning: "The external catalog has another [location](../use/tables.md#vended-credentials) for a table, so " +
 			"its vended credentials cannot read the files.",
 		Advice: "Give readers their own credentials, or allow the location in the catalog. If that cannot move a " +
 			"table, drop it there with purgeRequested=false (in Lakekeeper also force=true), and ottla creates " +
 			"it again",
 		Ends: "the catalog has the table's location"})
 	TableCatalogUnprotected = storage.add("table_catalog_unprotected", Row{Severity: Notice, Passes: true, SetUp: true,
-		Meaning: "The brokers cannot [protect](table-readers.md#external-catalogs) a table in Lakekeeper, so a " +
+		Meaning: "The brokers cannot [protect](../use/tables.md#external-catalogs) a table in Lakekeeper, so a " +
 			"`DROP TABLE` there may delete its files.",
 		Advice: "Let the brokers reach Lakekeeper's /management API and set the protection of their tables",
 		Ends:   "the table is protected"})

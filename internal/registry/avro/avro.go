@@ -1,7 +1,7 @@
 // Package avro parses Avro schemas, checks their compatibility, and converts their records to and
 // from JSON. Texts and verdicts are those of Apache Avro for Java, which Confluent's registry uses.
 //
-// docs/reference/schema-formats.md has the JSON forms, the rules and the limits.
+// docs/use/schema-registry.md#formats has the JSON forms, the rules and the limits.
 package avro
 
 import (

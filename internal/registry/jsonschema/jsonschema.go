@@ -1,5 +1,5 @@
 // Package jsonschema is the registry's JSON format: it parses JSON Schemas, compares them and validates records.
-// It opens no file or URL. docs/reference/schema-formats.md has the rules and the limits.
+// It opens no file or URL. docs/use/schema-registry.md#formats has the rules and the limits.
 //
 // The tests compare the validator with github.com/santhosh-tekuri/jsonschema. The broker does not link that
 // library, which takes 2 MB of memory at start-up and cannot bound its work.

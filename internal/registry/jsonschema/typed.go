@@ -10,7 +10,7 @@ import (
 // maxColumnNameBytes bounds the names that each use of a shared type repeats. Longer ones count as undeclared.
 const maxColumnNameBytes = 1024
 
-// column says how a JSON value becomes a typed.Value. docs/reference/table-columns.md has the mapping.
+// column says how a JSON value becomes a typed.Value. docs/use/tables.md#columns has the mapping.
 type column struct {
 	typ     typed.Type
 	expects jsonType // nullType for a column that takes any value as JSON text

@@ -5,7 +5,7 @@
 // and its canonical text keeps the author's spelling of names and options. So protocompile only parses. Both forms
 // become one tree (model.go), which this package links, prints and compares, and by which it reads records.
 //
-// docs/reference/schema-formats.md has the JSON forms, the rules and the limits.
+// docs/use/schema-registry.md#formats has the JSON forms, the rules and the limits.
 package protobuf
 
 import (

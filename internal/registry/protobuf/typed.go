@@ -10,7 +10,7 @@ import (
 	"ottla/internal/registry/typed"
 )
 
-// column says how the values of a field become a typed.Value. docs/reference/table-columns.md has the mapping.
+// column says how the values of a field become a typed.Value. docs/use/tables.md#columns has the mapping.
 type column struct {
 	typ     typed.Type
 	field   *field
