@@ -39,13 +39,13 @@ func TestArchitectureListsPackagesThatExist(t *testing.T) {
 	for _, file := range files(t, "*.go") {
 		exists[path.Dir(file)] = true
 	}
-	rows := regexp.MustCompile("(?m)^\\| \\[?`([^`]+)`").FindAllStringSubmatch(read(t, "docs/architecture.md"), -1)
+	rows := regexp.MustCompile("(?m)^\\| \\[?`([^`]+)`").FindAllStringSubmatch(read(t, "ARCHITECTURE.md"), -1)
 	if len(rows) == 0 {
-		t.Fatal("docs/architecture.md lists no package")
+		t.Fatal("ARCHITECTURE.md lists no package")
 	}
 	for _, row := range rows {
 		if !exists[row[1]] {
-			t.Errorf("docs/architecture.md lists the package %s, which does not exist", row[1])
+			t.Errorf("ARCHITECTURE.md lists the package %s, which does not exist", row[1])
 		}
 	}
 }
