@@ -44,7 +44,8 @@ const (
 	reported // unreadable, and the reasons are among the differences
 )
 
-// checker applies Avro's rules of schema resolution. Like Java, it ignores logical types and namespaces.
+// checker applies Avro's rules of schema resolution. Like Java, it ignores namespaces. Unlike Java,
+// it compares the units of logical types.
 type checker struct {
 	steps       budget
 	verdicts    map[[2]*node]verdict // of named types: the reader's, then the writer's
@@ -91,6 +92,10 @@ func (c *checker) reads(r, w *node) bool {
 	case r.kind != w.kind && !promotes(w.kind, r.kind):
 		c.report(typeMismatch, "", "The type %v in the reader's schema cannot read %v in the writer's schema", r, w)
 		return false
+	case changesUnit(r, w):
+		c.report(typeMismatch, "", "The reader's schema has %s where the writer's has %s, so it would read wrong values",
+			r.logical.unit(), w.logical.unit())
+		return false
 	case r.element != nil:
 		return c.readsAt("/"+r.kind.elementKey(), r.element, w.element)
 	case r.isNamed():
@@ -102,6 +107,20 @@ func (c *checker) reads(r, w *node) bool {
 func promotes(from, to kind) bool {
 	return from.isNumber() && to.isNumber() && from < to ||
 		from == kindString && to == kindBytes || from == kindBytes && to == kindString
+}
+
+// changesUnit reports whether both types are decimals or times, and give a stored number different meanings.
+// Avro's readers do not convert it: with another scale, 12.50 is read as 1.250.
+func changesUnit(r, w *node) bool {
+	if r.logical == nil || w.logical == nil {
+		return false
+	}
+	if r.logical.clock != nil && w.logical.clock != nil {
+		return r.logical.clock.unit != w.logical.clock.unit
+	}
+	read, readsDecimal := r.logical.binary.(decimal)
+	written, writesDecimal := w.logical.binary.(decimal)
+	return readsDecimal && writesDecimal && read.scale != written.scale
 }
 
 func (c *checker) readsAllBranches(r, w *node) bool {
@@ -118,6 +137,9 @@ func (c *checker) someBranchReads(r, w *node) bool {
 	ok := slices.ContainsFunc(r.branches, func(branch *node) bool { return c.reads(branch, w) })
 	c.probing = probing
 	if !ok {
+		if i := slices.IndexFunc(r.branches, func(b *node) bool { return changesUnit(b, w) }); i >= 0 {
+			return c.reads(r.branches[i], w) // reports the units
+		}
 		reports := len(c.differences)
 		c.report(missingBranch, "",
 			"No branch of the union in the reader's schema can read %v in the writer's schema", w)

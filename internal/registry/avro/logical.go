@@ -53,6 +53,14 @@ func logicalTypeOf(n *node, v *value) *logicalType {
 	return l
 }
 
+// unit names what the stored number of a time or a decimal counts.
+func (l *logicalType) unit() string {
+	if d, ok := l.binary.(decimal); ok {
+		return fmt.Sprintf("a decimal of scale %d", d.scale)
+	}
+	return l.clock.name
+}
+
 type uuid struct{}
 
 func (uuid) appendJSON(out, b []byte) []byte { return appendQuoted(out, schema.GUID(b).String()) }
