@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"path"
@@ -15,11 +16,12 @@ var (
 	dirsProperty    = regexp.MustCompile(`(?m)^\s*(log\.dirs?)[ \t=:]+(.*)`)
 )
 
-// warnAboutDataLoss returns a warning for each data directory of the command that ends with the container.
-func warnAboutDataLoss(root fs.FS, workDir string, command, environ []string) (warnings []string) {
+// checkForDataLoss returns a warning for each data directory of the command that ends with the container. It refuses a
+// new one that an anonymous volume keeps off the user's volume, because that user expects the data to last.
+func checkForDataLoss(root fs.FS, workDir string, command, environ []string) (warnings []string, _ error) {
 	table, err := fs.ReadFile(root, "proc/self/mountinfo")
 	if err != nil {
-		return []string{fmt.Sprintf("cannot check that the data is on a volume: %v", err)}
+		return []string{fmt.Sprintf("cannot check that the data is on a volume: %v", err)}, nil
 	}
 	sources := map[string]string{} // by mount point
 	for line := range strings.Lines(string(table)) {
@@ -46,12 +48,17 @@ func warnAboutDataLoss(root fs.FS, workDir string, command, environ []string) (w
 			warnings = append(warnings, fmt.Sprintf("the data in %s is on no volume, and is lost when the container "+
 				"is removed; mount a volume there, or set KAFKA_LOG_DIRS to a directory on one", dir))
 		} else if above := mountOf(path.Dir(point)); above != "/" && anonymousVolume.MatchString(sources[point]) {
+			if _, err := fs.Stat(root, path.Join(dir, "meta.properties")[1:]); errors.Is(err, fs.ErrNotExist) {
+				return nil, fmt.Errorf("the data in %s would be on an anonymous volume, not on the volume at %s, and "+
+					"a new container would start without it; mount a volume at %s, or set KAFKA_LOG_DIRS to "+
+					"another directory in %[2]s", dir, above, point)
+			}
 			warnings = append(warnings, fmt.Sprintf("the data in %s is on an anonymous volume, not on the volume at "+
 				"%s, and a new container starts without it; mount that volume at %s instead, and copy any data "+
 				"to it first", dir, above, point))
 		}
 	}
-	return warnings
+	return warnings, nil
 }
 
 func absolute(workDir, name string) string {

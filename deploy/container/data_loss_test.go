@@ -10,7 +10,10 @@ import (
 func TestDataThatEndsWithTheContainerIsReported(t *testing.T) {
 	const named = "/var/lib/docker/volumes/kafka/_data"
 	anonymous := "/var/lib/docker/volumes/" + strings.Repeat("0f", 32) + "/_data"
-	for _, c := range []struct{ point, args, environ, want string }{
+	for _, c := range []struct {
+		point, args, environ, want string
+		hasData                    bool
+	}{
 		{},
 		{point: "/data", environ: "KAFKA_LOG_DIRS=/data/a,/data/b"},
 		{point: "/data", environ: "KAFKA_LOG_DIRS=/data/a,/database", want: "/database is on no volume"},
@@ -19,7 +22,8 @@ func TestDataThatEndsWithTheContainerIsReported(t *testing.T) {
 		{point: "/data", args: "--set=log.dirs=d", want: "/var/lib/kafka/d is on no volume"},
 		{point: "/data", args: "--config /server.properties", want: "/from-file is on no volume"},
 		{environ: "KAFKA_LOG_DIRS=${env:DIR}"},
-		{point: "/var/lib/kafka", want: "mount that volume at " + ownData},
+		{point: "/var/lib/kafka", want: "refused: the data in " + ownData},
+		{point: "/var/lib/kafka", hasData: true, want: "mount that volume at " + ownData},
 		{point: "/var/lib/kafka", environ: "KAFKA_LOG_DIRS=" + ownData + "/a", want: "at /var/lib/kafka,"},
 		{point: "/var/lib/kafka", environ: "KAFKA_LOG_DIRS=/var/lib/kafka/logs"},
 		{point: "/var/lib/kafka " + ownData},
@@ -33,8 +37,14 @@ func TestDataThatEndsWithTheContainerIsReported(t *testing.T) {
 			"server.properties":        {Data: []byte("#log.dirs=/data\nlog.dirs = /from-file\r\n")},
 			"var/lib/kafka/ottla-data": {Data: []byte("data"), Mode: fs.ModeSymlink},
 		}
-		warnings := warnAboutDataLoss(root, "/var/lib/kafka", strings.Fields(c.args), strings.Fields(c.environ))
+		if c.hasData {
+			root[ownData[1:]+"/meta.properties"] = &fstest.MapFile{}
+		}
+		warnings, err := checkForDataLoss(root, "/var/lib/kafka", strings.Fields(c.args), strings.Fields(c.environ))
 		got := strings.Join(warnings, "\n")
+		if err != nil {
+			got = "refused: " + err.Error()
+		}
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: got %q", c, got)
 		}

@@ -43,7 +43,10 @@ func entryPoint(args []string) error {
 	found := findMounts(os.DirFS("/"), workDir, args, os.Environ())
 	command := ottlaCommand(args, os.Environ(), found)
 	if command[1] == "serve" {
-		dataLoss := warnAboutDataLoss(os.DirFS("/"), workDir, command, os.Environ())
+		dataLoss, err := checkForDataLoss(os.DirFS("/"), workDir, command, os.Environ())
+		if err != nil {
+			return err
+		}
 		for _, warning := range append(found.warnings, dataLoss...) {
 			fmt.Fprintln(os.Stderr, "warning:", warning)
 		}

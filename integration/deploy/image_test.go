@@ -85,11 +85,14 @@ func testImageWithApachesVolumes(t *testing.T, archive string) {
 	c.podman("stop", "--time", "120", c.name)
 	wantText(t, c.log(), "msg=stopped") // the shell has waited for the node
 
-	c = e.start("third", "-v", "above:/var/lib/kafka", imageName, "sh", "-ec",
+	const above = "above:/var/lib/kafka"
+	_, err = outputOf(e.command("podman", "run", "--rm", "--pull", "never", "-v", above, imageName))
+	wantText(t, fmt.Sprint(err), "not on the volume at /var/lib/kafka,")
+	c = e.start("third", "-v", above, "-e", "KAFKA_LOG_DIRS=/var/lib/kafka/logs", imageName, "sh", "-ec",
 		`ulimit -n 2048; trap 'kill $node; wait $node; exit 0' TERM; /etc/kafka/docker/run & node=$!; tail -f /dev/null`)
 	c.awaitHealthy(imageCheck)
 	c.stop()
-	wantText(t, c.log(), "msg=stopped", "not on the volume at /var/lib/kafka,")
+	wantText(t, c.log(), "msg=stopped")
 }
 
 // healthChecks are the common forms in Compose files for Apache's, Confluent's and Bitnami's images.
