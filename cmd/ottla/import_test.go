@@ -39,6 +39,7 @@ func TestImportListsLossesAndPrintsASafeCommand(t *testing.T) {
 		"left out: broker 1: listener.name.plaintext.ssl.keystore.password",
 		"stored as cluster default: log.retention.ms=2592000000",
 		"start the node with: ottla serve --data '" + filepath.Dir(data) + `/it'\''s new' --listen 127.0.0.1:9092 ` +
+			"--set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer " +
 			"--set offsets.retention.minutes=99999\n",
 	} {
 		if !strings.Contains(out, want) {

@@ -54,8 +54,8 @@ func (j *job) chooseListeners(context.Context) error {
 	}
 	if acls > 0 && class == "" && j.Properties != nil {
 		known = false
-		j.warn("access control: the cluster has ACLs (%d), but --config does not set authorizer.class.name; "+
-			"until you set it, every client may do everything", acls)
+		j.warn("access control: the ACLs (%d) are enforced, although --config does not set authorizer.class.name; "+
+			"import again with it and super.users in that file, or set super.users and the listeners", acls)
 	}
 	for _, l := range j.state.Listeners[j.meta.NodeID] {
 		j.report.Secured = j.report.Secured || l.SecurityProtocol != "PLAINTEXT"
@@ -73,13 +73,16 @@ func (j *job) chooseListeners(context.Context) error {
 		return nil
 	}
 	j.report.Listen = loopback
+	if acls > 0 && class == "" { // Kafka may have got its authorizer from --override or the environment
+		class = config.StandardAuthorizer
+		settings[config.AuthorizerClass] = class
+	}
 	for _, name := range authorizerSettings {
 		if class != "" && settings[name] != "" {
 			j.report.Properties[name] = strings.TrimSpace(settings[name])
 		}
 	}
 	if acls > 0 && j.Properties == nil {
-		j.report.Properties[config.AuthorizerClass] = config.StandardAuthorizer
 		j.warn("access control: the ACLs (%d) are enforced, but without --config the super users and the logins "+
 			"are not known; import again with --config, or set super.users and the listeners", acls)
 	}

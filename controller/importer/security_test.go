@@ -150,5 +150,8 @@ func TestTheNodeListensOnLoopbackUnlessKafkasListenersAreKnown(t *testing.T) {
 		if hasLine(done.Warnings, "access control", c.warning) != (c.warning != "") {
 			t.Errorf("%s: warnings: %q", name, done.Warnings)
 		}
+		if enforced := done.Properties[config.AuthorizerClass] == config.StandardAuthorizer; enforced != (c.warning == "ACLs") {
+			t.Errorf("%s: the node would start with %v", name, done.Properties)
+		}
 	}
 }
