@@ -132,6 +132,16 @@ func TestIDsThatAreNotImportedAreNotGivenOutAgain(t *testing.T) {
 	s.prints(`"bytes"`, "schema register :.eu:new -", "new 1 8")
 }
 
+func TestALaterImportTakesAnIDThatWasReserved(t *testing.T) {
+	const command = "schema import --from-topic _schemas"
+	s := startWithOldRegistry(t)
+	s.prints(`{"keytype":"SCHEMA","subject":"compacted","version":1}|`, "produce _schemas -K |", "")
+	s.prints("", command, "the registry: new ids begin after 42")
+	s.prints(schemaRecord("later", 1, 42, `"long"`, ""), "produce _schemas -K |", "")
+	s.prints("", command, "imported 1 version")
+	s.prints("", "schema get --id 42", "long")
+}
+
 // interruptImport cancels an import after its first registration.
 func (s transcript) interruptImport(flag, source string) {
 	ctx, interrupt := context.WithCancel(s.Context())

@@ -22,6 +22,10 @@ type Snapshot struct {
 	lastIDs  lastIDs
 	excluded []api.Schema
 	warnings []string
+
+	// unseenVersions counts the tombstones of versions that a topic no longer has. They show what compaction has
+	// removed also in a copy of the topic, whose offsets have no gaps.
+	unseenVersions int64
 }
 
 // lastIDs has the highest id that each context is known to have given out, by the context's scope.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
-	"slices"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -30,11 +30,13 @@ func FromTopic(records iter.Seq2[*kgo.Record, error]) (*Snapshot, error) {
 	const maxWarnings = 10
 	s := newSnapshot()
 	total, skipped := 0, 0
+	var end int64
 	for r, err := range records {
 		if err != nil {
 			return nil, err
 		}
 		total++
+		end = r.Offset + 1
 		if err := s.replay(r); errors.Is(err, errCopied) {
 			return nil, err
 		} else if err != nil {
@@ -49,7 +51,20 @@ func FromTopic(records iter.Seq2[*kgo.Record, error]) (*Snapshot, error) {
 	if skipped > maxWarnings {
 		s.warnings = append(s.warnings, fmt.Sprintf("skipped %d records in all", skipped))
 	}
+	s.allowForRemovedIDs(s.unseenVersions + end - int64(total))
 	return s, nil
+}
+
+// allowForRemovedIDs raises the highest ids by the number of records that compaction has removed. Each of those may
+// have taken one id, which records in other topics may still have.
+func (s *Snapshot) allowForRemovedIDs(removed int64) {
+	if removed <= 0 {
+		return
+	}
+	s.lastIDs.raise("", 0) // compaction may have left the default context no schema
+	for scope, id := range s.lastIDs {
+		s.lastIDs[scope] = max(id, int32(min(int64(id)+removed, math.MaxInt32/2))) // leaves ids for new schemas
+	}
 }
 
 var errCopied = errors.New("it is a copy of Redpanda's topic with other offsets, which decide whether a record " +
@@ -73,17 +88,14 @@ func (s *Snapshot) replay(r *kgo.Record) error {
 	return s.put(key, r.Value)
 }
 
-const compacted = "compaction has removed permanently deleted schemas from the topic, so their ids may be given " +
-	"out again; the running registry may still know its highest id"
-
 // remove replays a tombstone.
 func (s *Snapshot) remove(key recordKey) {
 	switch key.Type {
 	case "SCHEMA":
 		name := api.SubjectVersion{Subject: key.Subject, Version: key.Version}
 		// Redpanda writes several tombstones for one version.
-		if _, known := s.versions[name]; !known && key.Sequence == nil && !slices.Contains(s.warnings, compacted) {
-			s.warnings = append(s.warnings, compacted)
+		if _, known := s.versions[name]; !known && key.Sequence == nil {
+			s.unseenVersions++
 		}
 		delete(s.versions, name)
 	case "CONFIG":

@@ -45,7 +45,7 @@ func TestReplayOfARegistrysTopic(t *testing.T) {
 			[]string{a1, a2, deleteA1, `{"keytype":"CLEAR_SUBJECT","subject":null}|{}`}, "[a/2=5] map[] 0"},
 		"tombstone with its key in another order": {
 			[]string{a1, a2, `{"subject":"a","version":2,"magic":1,"keytype":"SCHEMA"}|`}, "[a/1=0] map[] 0"},
-		"tombstone after compaction": {[]string{a1, `{"keytype":"SCHEMA","subject":"a","version":2}|`}, "[a/1=0] map[] 1"},
+		"tombstone after compaction": {[]string{a1, `{"keytype":"SCHEMA","subject":"a","version":2}|`}, "[a/1=0] map[] 0"},
 		"modes": {[]string{
 			`{"keytype":"MODE","subject":null}|{"mode":"READONLY"}`,
 			`{"keytype":"MODE","subject":"a"}|{"mode":"IMPORT"}`,
@@ -63,6 +63,25 @@ func TestReplayOfARegistrysTopic(t *testing.T) {
 	} {
 		if got := replayed(c.records...); got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestIDsThatCompactionMayHaveRemovedAreReserved(t *testing.T) {
+	version := []byte(`{"keytype":"SCHEMA","subject":"a","version":1}`)
+	for want, last := range map[int32]*kgo.Record{
+		5: {Offset: 1, Key: []byte(`{"keytype":"NOOP"}`)},
+		6: {Offset: 1, Key: []byte(`{"keytype":"SCHEMA","subject":"a","version":2}`)},
+		8: {Offset: 4, Key: []byte(`{"keytype":"NOOP"}`)},
+	} {
+		s, err := FromTopic(func(yield func(*kgo.Record, error) bool) {
+			_ = yield(&kgo.Record{Key: version, Value: []byte(`{"id":5}`)}, nil) && yield(last, nil)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(s.lastIDs) != 1 || s.lastIDs[""] != want {
+			t.Errorf("with %s at offset %d, the highest ids are %v, want %d", last.Key, last.Offset, s.lastIDs, want)
 		}
 	}
 }
