@@ -126,24 +126,31 @@ func (d *decision) restoreRetention(t *image.Topic, req trash.Request) (warnings
 		}))
 		return cmp.Or(d.checkRetention(t.Name, v.Override), d.checkTiering(t.Name, v.Override))
 	}
+	checkRules := func(retentionMs int64) error {
+		before := d.view.ShapeOf(t)
+		before.Name = cmp.Or(req.As, t.Trashed.Name)
+		after := before
+		after.Configs = maps.Clone(v.Override)
+		after.Configs[setting] = strconv.FormatInt(retentionMs, 10)
+		return d.checkRules(after, &before)
+	}
 	if req.RetentionMs != nil {
 		if err := set(*req.RetentionMs); err != nil {
 			return nil, err
 		}
-		before := d.view.ShapeOf(t)
-		before.Name = cmp.Or(req.As, t.Trashed.Name)
-		after := before
-		after.Configs = v.Override
-		return nil, d.checkRules(after, &before)
+		return nil, checkRules(*req.RetentionMs)
 	}
 	retentionMs, age := v.Int(setting), t.Trashed.Age(d.now).Round(time.Second)
 	switch {
 	case retentionMs < 0 || config.UntilFinished(v.Override) || !slices.Contains(v.List("cleanup.policy"), "delete"):
 		return nil, nil
 	case age.Milliseconds() > retentionMs/2 && req.LiftRetention:
-		err = set(-1) // whatever the rules say
-		return []string{fmt.Sprintf("retention.ms is -1 instead of %d, so that the restored records do not expire at "+
-			"once. Set it again when they have been read.", retentionMs)}, err
+		lifted := int64(-1)
+		if checkRules(lifted) != nil { // the rule gives way only for the time in the trash
+			lifted = retentionMs + age.Milliseconds()
+		}
+		return []string{fmt.Sprintf("retention.ms is %d instead of %d, so that the restored records do not expire at "+
+			"once. Set it again when they have been read.", lifted, retentionMs)}, set(lifted)
 	case age.Milliseconds() > retentionMs/2:
 		return nil, protocol.Errorf(kerr.PolicyViolation, "Topic %s has been in the trash for %v, and its retention.ms "+
 			"is %d, so many or all of its records would expire at once. Name a retention for the restored topic, "+

@@ -190,6 +190,12 @@ func TestARuleDoesNotMakeARestoreExpireItsRecords(t *testing.T) {
 		endless := trash.Request{Action: trash.Restore, ID: id, RetentionMs: new(int64(-1)), LiftRetention: true}
 		wantViolation(t, alice.askTrash(endless), "retention.ms<=")
 		wantCodes(t, "the restore", alice.askTrash(trash.Request{Action: trash.Restore, ID: id, As: "pay.back", LiftRetention: true}))
+		describe := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "pay.back", ConfigNames: []string{"retention.ms"}},
+		}}
+		if got := *alice.MustSucceed(4, describe).(*kmsg.DescribeConfigsResponse).Resources[0].Configs[0].Value; got != "120000" {
+			t.Errorf("retention.ms is %s, want the rule's minute and the minute in the trash", got)
+		}
 	})
 }
 

@@ -52,7 +52,8 @@ type Request struct {
 	// RetentionMs sets the restored topic's retention.ms. Without it, a topic that has spent more than half of its
 	// retention in the trash is refused with POLICY_VIOLATION, because its records would expire on arrival.
 	RetentionMs *int64 `json:"retention_ms,omitempty"`
-	// LiftRetention sets retention.ms to -1 in place of that refusal.
+	// LiftRetention sets retention.ms to -1 in place of that refusal. If a rule forbids -1, it adds the time in the
+	// trash to retention.ms.
 	LiftRetention bool `json:"lift_retention,omitempty"`
 	// AllowWiderAccess accepts a name under which users can read records who could not read them before.
 	AllowWiderAccess bool `json:"allow_wider_access,omitempty"`
