@@ -201,6 +201,7 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 		p.input.growth = jsonGrowth
 	}
 	if f.keepsPlace {
+		p.sources = map[string]context.Context{}
 		opts = append(opts, kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(p.partitionerOfJSON)))
 	}
 
@@ -242,6 +243,8 @@ type production struct {
 	partitions    atomic.Int32 // of the topic, with keepsPlace and once it is known
 	stop          context.CancelFunc
 	failure       atomic.Pointer[error] // of the first record that failed
+
+	sources map[string]context.Context // see sourceContext
 }
 
 // send produces lines until the input or ctx ends, and then waits for the acknowledgements.
@@ -283,7 +286,7 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 		var r *kgo.Record
 		if !p.readsJSON() {
 			r = p.record(line)
-		} else if r, readErr = p.recordOfJSON(line); readErr != nil {
+		} else if r, readErr = p.recordOfJSON(alive, cl, line); readErr != nil {
 			break
 		}
 		if p.tombstone && len(r.Value) == 0 {
@@ -294,8 +297,8 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 		}
 		p.handed++
 		size, number, partition := int64(len(line)), p.input.lines, r.Partition
-		cl.Produce(context.Background(), r, func(_ *kgo.Record, err error) {
-			answered(size, cmp.Or(p.checkPartition(partition, number), err))
+		cl.Produce(context.Background(), r, func(r *kgo.Record, err error) {
+			answered(size, cmp.Or(p.checkPartition(r, partition, number), err))
 		})
 	}
 	if errors.Is(readErr, io.EOF) || errors.Is(readErr, context.Canceled) {

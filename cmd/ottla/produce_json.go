@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/meta/partitioner"
 )
 
@@ -84,7 +86,7 @@ func (p *jsonPart) UnmarshalJSON(text []byte) (err error) {
 	return err
 }
 
-func (p *production) recordOfJSON(line []byte) (*kgo.Record, error) {
+func (p *production) recordOfJSON(ctx context.Context, cl *kgo.Client, line []byte) (*kgo.Record, error) {
 	r, err := parseRecord(line)
 	if err != nil { // not wrapped: an io.EOF would pass for the end of the input
 		return nil, fmt.Errorf("line %d is not a record as \"ottla consume --output json\" writes it: %s",
@@ -94,9 +96,42 @@ func (p *production) recordOfJSON(line []byte) (*kgo.Record, error) {
 		r.Partition = p.partition
 	}
 	r.Headers = append(r.Headers, p.parsedHeaders...)
-	return r, nil
+	source := r.Topic
+	r.Topic = p.topic
+	if p.keepsPlace && r.Key != nil && r.Partition >= 0 && source != "" && source != p.topic {
+		r.Context, err = p.sourceContext(ctx, cl, source)
+	}
+	return r, err
 }
 
+// sourcePartitions is the key in a record's context for the number of partitions of the topic that its line names.
+type sourcePartitions struct{}
+
+// sourceContext returns the context for records from source. It has 0 partitions if the cluster lacks or hides that
+// topic.
+func (p *production) sourceContext(ctx context.Context, cl *kgo.Client, source string) (context.Context, error) {
+	if p.sources[source] == nil {
+		resp, err := admin.MetadataRequest(source).RequestWith(ctx, cl)
+		if err != nil {
+			return nil, fmt.Errorf("cannot look up the topic that line %d comes from: %w", p.input.lines, err)
+		}
+		partitions := 0
+		for _, t := range resp.Topics {
+			partitions = len(t.Partitions)
+		}
+		p.sources[source] = context.WithValue(context.Background(), sourcePartitions{}, partitions)
+	}
+	return p.sources[source], nil
+}
+
+// misplacesKey reports whether r comes from a topic with fewer partitions, so that the producers of this topic would put
+// its key elsewhere.
+func misplacesKey(r *kgo.Record, partitions int) bool {
+	ofSource, _ := r.Context.Value(sourcePartitions{}).(int)
+	return ofSource > 0 && ofSource < partitions
+}
+
+// parseRecord returns a record whose Topic is the one that the line comes from.
 func parseRecord(line []byte) (_ *kgo.Record, err error) {
 	var in jsonRecord
 	if err := json.Unmarshal(line, &in, json.RejectUnknownMembers(true)); err != nil {
@@ -115,7 +150,7 @@ func parseRecord(line []byte) (_ *kgo.Record, err error) {
 	if !in.Value.given {
 		return nil, errors.New(`it has no field "value"`)
 	}
-	r := &kgo.Record{Partition: -1, Key: in.Key.bytes, Value: in.Value.bytes}
+	r := &kgo.Record{Topic: in.Topic, Partition: -1, Key: in.Key.bytes, Value: in.Value.bytes}
 	invalid := in.Key.invalid || in.Value.invalid
 	for _, h := range in.Headers {
 		if h.Key.bytes == nil && !h.Key.invalid {
@@ -152,6 +187,8 @@ func (p *production) partitionerOfJSON(string) func(*kgo.Record, int) int {
 	return func(r *kgo.Record, partitions int) int {
 		p.partitions.Store(int32(partitions))
 		switch {
+		case misplacesKey(r, partitions):
+			return -1 // the client fails the record
 		case r.Partition >= 0:
 			return int(r.Partition)
 		case r.Key != nil:
@@ -162,8 +199,13 @@ func (p *production) partitionerOfJSON(string) func(*kgo.Record, int) int {
 }
 
 // checkPartition explains why the client has refused a line's partition.
-func (p *production) checkPartition(partition int32, line int64) error {
-	if n := p.partitions.Load(); n > 0 && partition >= n {
+func (p *production) checkPartition(r *kgo.Record, partition int32, line int64) error {
+	switch n := p.partitions.Load(); {
+	case misplacesKey(r, int(n)):
+		return fmt.Errorf("line %d comes from a topic with fewer partitions, so its key belongs in another one here; "+
+			`--partition -1 places each record by its key, and a line without "topic" and "offset" keeps its partition`,
+			line)
+	case n > 0 && partition >= n:
 		return fmt.Errorf("line %d is for partition %d, but the topic has %s; --partition -1 places each record by "+
 			"its key", line, partition, count(int64(n), "partition"))
 	}

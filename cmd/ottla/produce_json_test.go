@@ -38,3 +38,20 @@ func TestProduceReadsWhatConsumeWrites(t *testing.T) {
 	b.ottla(t, `{"value":"a","partition":2}`, "produce", "to", "--input", "json", "--partition", "-1")
 	b.refuses(t, "produce to --input json -K :", "does not go with --input json")
 }
+
+func TestProduceDoesNotKeepAKeysPartitionInAWiderTopic(t *testing.T) {
+	b := startBroker(t)
+	b.ottla(t, "", "topic", "create", "from", "-p", "1")
+	b.ottla(t, "", "topic", "create", "wide", "-p", "2")
+	const line = `{"topic":"from","partition":0,"key":"k","value":"refused"}`
+	_, err := run(t.Context(), strings.NewReader(line), "produce", "wide", "--input", "json", "-b", b.address)
+	if err == nil || !strings.Contains(err.Error(), "line 1 comes from a topic with fewer partitions") {
+		t.Errorf("got %v", err)
+	}
+	b.ottla(t, `{"topic":"from","partition":0,"value":"no key"}
+		{"topic":"elsewhere","partition":0,"key":"k","value":"unknown source"}`, "produce", "wide", "--input", "json")
+	if got := b.ottla(t, "", "consume", "wide", "-e"); got != "no key\nunknown source\n" {
+		t.Errorf("the topic has %q", got)
+	}
+	b.ottla(t, line, "produce", "wide", "--input", "json", "--partition", "-1")
+}
