@@ -120,9 +120,6 @@ func (o *seededOwner) requests() []kmsg.Request {
 		private(trash.Tag, trash.Request{Action: trash.List}),
 		private(trash.Tag, trash.Request{
 			Action: pick(r, trash.Restore, trash.Purge), ID: id, As: o.name(), AllowWiderAccess: true}),
-		private(trash.Tag, trash.Request{Action: trash.Repartition, As: o.name(), Repartition: topicrestore.RepartitionRequest{
-			Partitions: 2, Partitioner: "java", Finish: &topicrestore.Finish{}, Cancel: r.IntN(4) == 0,
-		}}),
 		private(topicrestore.Tag, topicrestore.Request{Topic: o.name(), As: o.name(), AllowWiderAccess: true}),
 		private(protocol.MirrorCommandTag, mirror.Request{Op: mirror.Describe}),
 		private(protocol.MirrorCommandTag, mirror.Request{Op: mirror.Create, Mirror: "m"}),
@@ -234,7 +231,7 @@ func furnishOutside(admin *Conn) (ids [][16]byte) {
 func TestAnOwnerNeverReachesOutside(t *testing.T) {
 	for seed := range uint64(max(1, *seeds/5)) {
 		synctest.Test(t, func(t *testing.T) {
-			_, admin, alice, bob := startTeams(t, 1, team.Team{MaxPartitions: 12, Rules: []string{"segment.ms>=1"}})
+			c, admin, alice, bob := startTeams(t, 1, team.Team{MaxPartitions: 12, Rules: []string{"segment.ms>=1"}})
 			admin.MustSucceed(1, setConfig(kmsg.ConfigResourceTypeBroker, "", "ottla.partitions.max", "100"))
 			outside := furnishOutside(admin)
 			before := outsideState(admin, outside)
@@ -265,7 +262,15 @@ func TestAnOwnerNeverReachesOutside(t *testing.T) {
 					succeeded[kmsg.NameForKey(req.Key())] = true
 				}
 			}
-			time.Sleep(time.Minute) // for what queues do by themselves
+			for _, name := range slices.Concat(outsideNames, insideNames) { // last, because a swap ends connections
+				c.login(0, "alice").askTrash(trash.Request{
+					Action: trash.Repartition, As: name, Repartition: topicrestore.RepartitionRequest{
+						Partitions: 2, Partitioner: "java", Finish: &topicrestore.Finish{AllowRepeats: true},
+					},
+				})
+			}
+			time.Sleep(time.Minute) // for what queues and repartitions do by themselves
+			admin = c.login(0, Admin)
 			if after := outsideState(admin, outside); !reflect.DeepEqual(before, after) {
 				t.Fatalf("seed %d: the outside has changed:\n%s", seed, difference(before, after))
 			}

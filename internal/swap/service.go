@@ -15,6 +15,7 @@ import (
 	"ottla/internal/meta/topicrestore"
 	"ottla/protocol"
 	"ottla/protocol/peer"
+	"ottla/protocol/server"
 )
 
 // service has no goroutine while no topic is being swapped.
@@ -31,8 +32,8 @@ type service struct {
 	mu      sync.Mutex // guards the rest, and orders additions to running before cancel
 	drivers map[swapID]*driver
 	copiers map[swapID]*copier
-	// resized has the former topic of each name that a running swap has given another number of partitions.
-	resized map[swapID]protocol.TopicID
+	// resized has each name that a running swap has given another number of partitions.
+	resized map[swapID]string
 }
 
 // swapID tells two swaps of one topic apart.
@@ -53,7 +54,7 @@ func (id swapID) state(img *image.Image) *topicrestore.Swap {
 func Open(h *feature.Host, groups *group.Coordinator, shares *state.Client) feature.Feature {
 	s := &service{
 		Host: h, groups: groups, shares: shares,
-		drivers: map[swapID]*driver{}, copiers: map[swapID]*copier{}, resized: map[swapID]protocol.TopicID{},
+		drivers: map[swapID]*driver{}, copiers: map[swapID]*copier{}, resized: map[swapID]string{},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.calls = h.OpenRelay("swap", relay.Options{Key: peer.KeySwap, Handle: s.serve})
@@ -112,9 +113,12 @@ func (s *service) follow(img *image.Image, _ *image.Delta) {
 // refreshProducers disconnects the producers of a name when a swap that changes its number of partitions has ended. An
 // idle one would otherwise place keys by the old number until its metadata expires. The caller holds mu.
 func (s *service) refreshProducers(img *image.Image) {
-	for id, former := range s.resized {
+	for id, name := range s.resized {
 		if id.state(img) == nil {
-			s.Server.DisconnectWriters(former)
+			topic := protocol.Resource{Type: protocol.ResourceTopic, Name: name}
+			s.Server.DisconnectIdleProducers(func(c *server.Conn) bool {
+				return s.Authorizer == nil || s.Authorizer.AllowedFrom(c.Principal(), c.IP(), protocol.OpWrite, topic)
+			})
 			delete(s.resized, id)
 		}
 	}
@@ -123,7 +127,7 @@ func (s *service) refreshProducers(img *image.Image) {
 		for _, source := range swap.Sources {
 			former := img.TopicByID(source.ID)
 			if swap.Phase == topicrestore.Swapped && former != nil && len(former.Partitions) != swap.Partitions {
-				s.resized[swapID{t.ID, swap.Since}] = source.ID
+				s.resized[swapID{t.ID, swap.Since}] = swap.Name
 			}
 		}
 	}

@@ -200,7 +200,6 @@ func (p *produceCall) appendTopics(refusal error) {
 		}
 		b = w.EndTopic(b)
 		if err == nil {
-			p.c.Conn.NoteWrite(p.batch.Topic.ID)
 			p.c.Conn.Account().Wrote(p.c.Received, p.batch.Topic.Name, p.written)
 			teamWait = max(teamWait, p.h.countForTeam(p.c, p.img, quota.ProducerBytes, p.batch.Topic.Name, p.written.Bytes))
 		}

@@ -1,12 +1,10 @@
 package server
 
 import (
-	"sync/atomic"
 	"time"
 
 	"ottla/internal/base/usage"
 	"ottla/internal/meta/report"
-	"ottla/protocol"
 )
 
 const keyProduce = 0
@@ -14,9 +12,8 @@ const keyProduce = 0
 // traffic is what a connection counts for the table of clients.
 type traffic struct {
 	meter      usage.Meter
-	topics     atomic.Uint64 // the topicBits of the topics that it has written to
-	ofNode     bool          // belongs to the reader: the connection has sent a request that only nodes send
-	loginError int16         // belongs to the writer: the last error code before the connection had an account
+	ofNode     bool  // belongs to the reader: the connection has sent a request that only nodes send
+	loginError int16 // belongs to the writer: the last error code before the connection had an account
 }
 
 // Account returns where the client's use of the broker is counted. It is nil for a node's connection, and
@@ -26,26 +23,16 @@ func (c *Conn) Account() *usage.Account { return c.traffic.meter.Account() }
 // HasProduced reports whether the connection has sent a Produce request.
 func (c *Conn) HasProduced() bool { return c.traffic.meter.Produced.Load() }
 
-// NoteWrite remembers that the connection has written to a topic, for DisconnectWriters.
-func (c *Conn) NoteWrite(topic protocol.TopicID) {
-	if bits := topicBits(topic); c.traffic.topics.Load()&bits != bits {
-		c.traffic.topics.Or(bits)
-	}
-}
-
-// DisconnectWriters ends the connections that have written to a topic, once their requests are answered. Their clients
-// then refresh their metadata. A connection that has written to many other topics may be ended too.
-func (s *Server) DisconnectWriters(topic protocol.TopicID) {
-	bits := topicBits(topic)
+// DisconnectIdleProducers ends the chosen connections that have produced, and have been idle for a second. Their
+// clients then refresh their metadata. A busy one stays, because it could lose a response and send a batch twice.
+func (s *Server) DisconnectIdleProducers(chosen func(*Conn) bool) {
+	now := time.Now()
 	for _, c := range s.Clients() {
-		if c.traffic.topics.Load()&bits == bits {
+		if c.HasProduced() && now.Sub(c.responses.lastActive(now)) >= time.Second && chosen(c) {
 			c.advance(connStopping, nil)
 		}
 	}
 }
-
-// topicBits is a topic's part in a Bloom filter. Topic ids are random.
-func topicBits(id protocol.TopicID) uint64 { return 1<<(id[13]%64) | 1<<(id[14]%64) | 1<<(id[15]%64) }
 
 // meterRequest finds the account for a request that is about to be dispatched, and counts the request.
 func (c *Conn) meterRequest(call *Call, size int) {
