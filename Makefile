@@ -253,8 +253,8 @@ CONNECTIONS ?= 5000
 hostile:
 	DURATION=$(DURATION) CONNECTIONS=$(CONNECTIONS) $(GO) test -v -count=1 -timeout 60m -tags hostile -run '^TestSiege$$' ./integration/hostile
 
-# Three nodes with every feature on, under faults, for FOR (needs root and FUSE). SEED chooses the faults. The report,
-# the samples, profiles and logs go to bin/soak.
+# Three nodes with every feature on, under faults, for FOR (needs root, FUSE and Python 3.14). SEED chooses the faults.
+# The report, the samples, profiles and logs go to bin/soak.
 soak: build
 	rm -rf bin/soak
 	$(GO) test -v -vet=off -count=1 -timeout 0 -tags soak -run '^TestSoak$$' ./integration/soak \

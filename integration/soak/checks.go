@@ -3,6 +3,7 @@
 package soak
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -37,6 +38,59 @@ func (c *cursor) advance(offset int64, l link, keptSince time.Time) error {
 		return fmt.Errorf("offset %d has record %d after record %d: a duplicate, or out of order", offset, l.N, last)
 	case l.Previous > last && l.PreviousMs >= keptSince.UnixMilli():
 		return fmt.Errorf("acknowledged record %d is lost: offset %d has record %d after %d", l.Previous, offset, l.N, last)
+	}
+	return nil
+}
+
+// lastingKeys is the number of a compacted stream's first records whose keys are never written again.
+const lastingKeys = 20
+
+// tombstoneAfter is the number of records from an even key's first value to its tombstone.
+const tombstoneAfter = 101
+
+// compactedKey returns the key of a compacted stream's record n. Keys are ever new, half of the even ones
+// get a second value, and tombstones delete them.
+func compactedKey(n int64) (key int64, tombstone bool) {
+	switch {
+	case n%2 == 1 && n-tombstoneAfter > lastingKeys:
+		return n - tombstoneAfter, true
+	case n%4 == 0 && n-50 > lastingKeys:
+		return n - 50, false
+	}
+	return n, false
+}
+
+// errBehind says that records are missing only at the end, so that they may still arrive.
+var errBehind = errors.New("the latest acknowledged records are missing")
+
+// writes is what a stream's writer has done.
+type writes struct {
+	acked   int64          // N of the latest acknowledged record before the read
+	sent    int64          // N of the latest record that was sent before the read ended
+	unacked map[int64]bool // the records that may or may not exist
+}
+
+// checkLatest checks a partition of a compacted stream. latest has the N of each key's value, and no
+// deleted keys.
+func (w writes) checkLatest(latest map[int64]int64) error {
+	var newest int64
+	for _, n := range latest {
+		newest = max(newest, n)
+	}
+	for n := int64(1); n <= max(w.acked, newest); n++ {
+		key, tombstone := compactedKey(n)
+		got, present := latest[key]
+		_, hasTombstone := compactedKey(key + tombstoneAfter)
+		mayBeDeleted := tombstone || (hasTombstone && key+tombstoneAfter <= w.sent)
+		switch {
+		case w.unacked[n], got >= n, !present && mayBeDeleted:
+		case n > newest:
+			return fmt.Errorf("%w, from record %d on", errBehind, n)
+		case present:
+			return fmt.Errorf("key %d has record %d, which the acknowledged record %d has replaced", key, got, n)
+		default:
+			return fmt.Errorf("key %d is lost, with the acknowledged record %d", key, n)
+		}
 	}
 	return nil
 }

@@ -43,15 +43,12 @@ var absent = regexp.MustCompile(`does not exist|there is no table|GROUP_ID_NOT_F
 
 // remove repeats a deletion until the thing is gone, so that a failed round leaves no growth behind.
 func (s *soak) remove(step func(context.Context) error) {
-	err := s.retry(func(ctx context.Context) error {
+	s.require("a deletion keeps failing", func(ctx context.Context) error {
 		if err := step(ctx); err != nil && !absent.MatchString(err.Error()) {
 			return err
 		}
 		return nil
 	})
-	if err != nil {
-		s.fail("a deletion keeps failing: %v", err)
-	}
 }
 
 // command returns a step that runs a command of the CLI.

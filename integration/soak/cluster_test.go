@@ -29,7 +29,8 @@ const password = "soak-password"
 // shortLives are the settings with which a node frees everything within minutes.
 var shortLives = process.Set(
 	fmt.Sprint("log.retention.ms=", retention.Milliseconds()), "log.roll.ms=60000", "log.local.retention.ms=30000",
-	"log.retention.check.interval.ms=10000", "log.segment.delete.delay.ms=10000", "log.cleaner.delete.retention.ms=60000",
+	"log.retention.check.interval.ms=10000", "log.segment.delete.delay.ms=10000",
+	fmt.Sprint("log.cleaner.delete.retention.ms=", tombstoneLife.Milliseconds()),
 	"offsets.retention.minutes=2", "offsets.retention.check.interval.ms=20000",
 	"producer.id.expiration.ms=180000", "producer.id.expiration.check.interval.ms=20000",
 	"transactional.id.expiration.ms=180000", "transaction.remove.expired.transaction.cleanup.interval.ms=20000",
@@ -52,30 +53,37 @@ type cluster struct {
 	admin   *kadm.Client
 }
 
-// startCluster starts nodes with an authorizer and two listeners. On the plaintext one, every client is
-// a super user.
-func startCluster(t *testing.T) *cluster {
-	must(t, os.MkdirAll(*outDir, 0o755))
-	c := &cluster{store: t.TempDir()}
+// newNodes replaces the nodes with three that do not run yet, and whose logs have this name. They have an
+// authorizer and two listeners. On the plaintext one, every client is a super user.
+func (c *cluster) newNodes(t *testing.T, name string) {
 	c.Cluster = process.NewCluster(t, 3, process.Options{
 		Patience: patience, CommandTimeout: patience, HTTP: true, OwnListeners: true, Args: shortLives,
 	})
+	c.logins = nil
 	for _, n := range c.Nodes {
-		v, err := volume.Mount(filepath.Join(t.TempDir(), "volume"), "ext4")
-		must(t, err)
-		t.Cleanup(func() { must(t, v.Close()) })
-		must(t, v.Limit(volume.Baseline))
 		login := c.FreeAddress()
-		c.volumes, c.logins = append(c.volumes, v), append(c.logins, login)
-		n.Data, n.EndsWithParent = filepath.Join(v.Dir, "data"), true
+		c.logins = append(c.logins, login)
 		n.Env = append(os.Environ(), "GODEBUG=memprofilerate=16384") // so that a heap profile shows small leaks
-		n.Log = create(t, fmt.Sprintf("node-%d.log", n.NodeID))
+		n.Log, n.EndsWithParent = create(t, fmt.Sprintf("%s-%d.log", name, n.NodeID)), true
 		n.Args = append(n.Args, process.Set(
 			"listeners=PLAINTEXT://"+n.Address+",SASL_PLAINTEXT://"+login, "sasl.enabled.mechanisms=SCRAM-SHA-256",
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 			"super.users=User:ANONYMOUS;User:admin", "ottla.storage.url=file://"+c.store, "ottla.pprof=true",
 			"num.partitions=3", "auto.create.topics.enable=false", fmt.Sprint("broker.rack=rack-", n.NodeID),
 		)...)
+	}
+}
+
+func startCluster(t *testing.T) *cluster {
+	must(t, os.MkdirAll(*outDir, 0o755))
+	c := &cluster{store: t.TempDir()}
+	c.newNodes(t, "node")
+	for _, n := range c.Nodes {
+		v, err := volume.Mount(filepath.Join(t.TempDir(), "volume"), "ext4")
+		must(t, err)
+		t.Cleanup(func() { must(t, v.Close()) })
+		must(t, v.Limit(volume.Baseline))
+		c.volumes, n.Data = append(c.volumes, v), filepath.Join(v.Dir, "data")
 	}
 	c.Form()
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Addresses()...))

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"ottla/integration/lake"
 	"ottla/integration/process"
 	"ottla/integration/volume"
 )
@@ -33,6 +34,7 @@ type soak struct {
 	*testing.T
 	*cluster
 	queues
+	pyiceberg *lake.Program
 
 	load         context.Context // ends when no more rounds are to begin
 	running      sync.WaitGroup
@@ -47,7 +49,7 @@ type activity struct {
 }
 
 func TestSoak(t *testing.T) {
-	s := &soak{T: t, cluster: startCluster(t)}
+	s := &soak{T: t, pyiceberg: lake.StartReader(t, "pyiceberg"), cluster: startCluster(t)}
 	s.failedRounds = log.New(create(t, "failed-rounds.log"), "", log.LstdFlags)
 	streams := s.createStreams()
 	s.createQueues()
@@ -61,15 +63,14 @@ func TestSoak(t *testing.T) {
 	}
 	s.startJobs()
 	s.startChurn()
+	s.startTopicRestores(streams)
 	figures := s.startSampling()
 	s.injectFaults()
 	stop()
 	s.running.Wait()
 
 	for _, st := range streams {
-		if err := s.retry(func(ctx context.Context) error { return st.audit(ctx, "last-audit") }); err != nil {
-			s.fail("the last audit of %s: %v", st.topic, err)
-		}
+		st.auditAtRest("last")
 	}
 	var report strings.Builder
 	fmt.Fprintf(&report, "%v with seed %d\n\n| activity | rounds | failed |\n|---|---|---|\n", *length, *seed)
@@ -79,9 +80,10 @@ func TestSoak(t *testing.T) {
 			s.fail("%s: only %d of %d rounds succeeded", a.name, a.done, a.done+a.failures)
 		}
 	}
-	fmt.Fprintf(&report, "\n%s\n%s", figures.judge(), s.finalHealth())
+	fmt.Fprintf(&report, "\n%s\n%s", figures.judge(), s.finalHealth(streams))
 	fmt.Print(report.String())
 	must(t, os.WriteFile(outPath("report.md"), []byte(report.String()), 0o644))
+	s.restoreCluster(streams)
 }
 
 // fail fails the test, and says so at once. The run goes on, so that it still yields its figures.
@@ -126,6 +128,13 @@ func (s *soak) retry(step func(context.Context) error) error {
 		if err == nil || !sleep(ctx, 2*time.Second) {
 			return err
 		}
+	}
+}
+
+// require is retry for a step that must succeed.
+func (s *soak) require(name string, step func(context.Context) error) {
+	if err := s.retry(step); err != nil {
+		s.fail("%s: %v", name, err)
 	}
 }
 
@@ -178,8 +187,16 @@ func (s *soak) whileDown(n *process.Node, end func(), lasts time.Duration) {
 	s.AwaitReady(n)
 }
 
-// finalHealth waits until health has neither a finding nor a notice, and returns its output.
-func (s *soak) finalHealth() (output string) {
+// finalHealth waits until health has neither a finding nor a notice, and returns its output. That can take
+// longer than the retention, so the streams are written meanwhile, or the restore would have no records.
+func (s *soak) finalHealth(streams []*stream) (output string) {
+	var stop context.CancelFunc
+	s.load, stop = context.WithCancel(s.Context())
+	defer s.running.Wait()
+	defer stop()
+	for _, st := range streams {
+		s.repeat("last-write-"+st.topic, time.Second, st.write)
+	}
 	check := func(context.Context) error {
 		r := s.Try("cluster", "health", "--check")
 		output = r.Stdout

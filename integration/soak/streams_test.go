@@ -3,13 +3,16 @@
 package soak
 
 import (
+	"bytes"
 	"context"
-	"crypto/rand"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"math/rand/v2"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,7 +24,7 @@ const (
 	partitions    = 3
 	clientLife    = 20 * time.Second
 	compactionLag = 2 * time.Minute
-	lastingKeys   = 20 // the first records of a compacted stream, whose keys get no tombstone
+	tombstoneLife = time.Minute // after the compaction that has removed the key's values
 )
 
 // stream is a topic that lives for the whole run. Its writer sends record N to every partition, and then
@@ -31,26 +34,55 @@ type stream struct {
 	topic                              string
 	configs                            []string
 	compacted, transactional, mirrored bool
+	hasTable                           bool
 	groupOptions                       []kgo.Opt
 
-	latest   link         // of the record that the writer has sent last
-	acked    atomic.Int64 // N of the latest acknowledged record
+	latest   link // of the record that the writer has sent last
 	followed [partitions]cursor
+
+	mu     sync.Mutex
+	writes writes
+}
+
+// acked returns N of the latest acknowledged record.
+func (st *stream) acked() int64 {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return st.writes.acked
+}
+
+// writesSince returns the writes by which to judge a read that began at acked, and has just ended.
+func (st *stream) writesSince(acked int64) writes {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return writes{acked: acked, sent: st.writes.sent, unacked: maps.Clone(st.writes.unacked)}
+}
+
+// noteWrite is called before record n is sent, and again once it is acknowledged.
+func (st *stream) noteWrite(n int64, acked bool) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.writes.sent, st.writes.unacked[n] = n, true
+	if acked {
+		st.writes.acked = n
+		delete(st.writes.unacked, n)
+	}
 }
 
 func (s *soak) createStreams() []*stream {
 	const tiered, json = "remote.storage.enable=true", "ottla.iceberg.mode=json"
+	expiry := fmt.Sprint("ottla.iceberg.retention.ms=", retention.Milliseconds())
 	streams := []*stream{
 		{topic: "plain"},
 		{topic: "tiered", configs: []string{tiered}, transactional: true},
 		{topic: "diskless", configs: []string{"diskless.enable=true"}},
 		{topic: "compacted", configs: []string{tiered}, compacted: true},
-		{topic: "table", configs: []string{json, fmt.Sprint("ottla.iceberg.retention.ms=", retention.Milliseconds())}},
-		{topic: "upserts", configs: []string{json, "ottla.iceberg.upsert=true"}, compacted: true},
+		{topic: "table", configs: []string{json, expiry}, hasTable: true},
+		{topic: "upserts", configs: []string{json, "ottla.iceberg.upsert=true"}, compacted: true, hasTable: true},
 		{topic: "mirrored", mirrored: true},
 	}
 	for i, st := range streams {
-		st.soak = s
+		st.soak, st.writes.unacked = s, map[int64]bool{}
 		if i%2 == 1 {
 			st.groupOptions = []kgo.Opt{kgo.ServerSideBalancer()}
 		}
@@ -80,7 +112,15 @@ func topicCreate(topic string, configs []string) []string {
 func (st *stream) start() {
 	st.repeat("write-"+st.topic, time.Second, st.write)
 	st.repeat("follow-"+st.topic, time.Second, st.follow)
-	st.repeat("audit-"+st.topic, time.Minute, st.audit)
+	st.repeat("audit-"+st.topic, time.Minute, func(ctx context.Context, name string) error {
+		return st.audit(ctx, name, st.topic, st.acked())
+	})
+	if st.hasTable {
+		st.repeat("rows-"+st.topic, time.Minute, func(_ context.Context, name string) error {
+			st.requireRows(name)
+			return nil
+		})
+	}
 }
 
 // write is the life of one producer. Every fifth of its transactions is aborted.
@@ -102,12 +142,13 @@ func (st *stream) write(ctx context.Context, name string) error {
 				}
 			}
 			st.latest.N++
+			st.noteWrite(st.latest.N, false)
 			now := time.Now()
 			if err := st.produce(ctx, client, st.latest, now); err != nil {
 				return err
 			}
 			st.latest.Previous, st.latest.PreviousMs = st.latest.N, now.UnixMilli()
-			st.acked.Store(st.latest.N)
+			st.noteWrite(st.latest.N, true)
 		}
 		return nil
 	}, options...)
@@ -118,19 +159,11 @@ func (st *stream) produce(ctx context.Context, client *kgo.Client, l link, now t
 	if err != nil {
 		return err
 	}
-	// Keys are ever new, and 101 records later a tombstone deletes each.
-	key, value := l.N, fmt.Appendf(nil, `{"n": %d, "text": "`, l.N)
-	for range 30 {
-		value = append(value, rand.Text()...)
-	}
-	value = append(value, `"}`...)
-	if st.compacted && l.N%2 == 1 && l.N-101 > lastingKeys {
-		key, value = l.N-101, nil
-	}
 	var records []*kgo.Record
 	for p := range int32(partitions) {
+		key, value := st.content(p, l.N)
 		records = append(records, &kgo.Record{
-			Partition: p, Key: fmt.Appendf(nil, "%d-%d", p, key), Value: value, Timestamp: now,
+			Partition: p, Key: key, Value: value, Timestamp: now,
 			Headers: []kgo.RecordHeader{{Key: "link", Value: header}},
 		})
 	}
@@ -144,6 +177,27 @@ func (st *stream) produce(ctx context.Context, client *kgo.Client, l link, now t
 		return err // the coordinator aborts the transaction after its timeout
 	}
 	return txnclient.End(ctx, client, l.N != 0)
+}
+
+// valueFormat takes a record's N and its text.
+const valueFormat = `{"n": %v, "text": "%v"}`
+
+// content returns the key and value of a partition's record n, which readers can thus work out too.
+func (st *stream) content(partition int32, n int64) (key, value []byte) {
+	number, tombstone := n, false
+	if st.compacted {
+		number, tombstone = compactedKey(n)
+	}
+	key = fmt.Appendf(nil, "%d-%d", partition, number)
+	if tombstone {
+		return key, nil
+	}
+	random := rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, st.topic, partition, n))))
+	text := make([]byte, 780)
+	for i := range text {
+		text[i] = 'a' + byte(random.IntN(26))
+	}
+	return key, fmt.Appendf(nil, valueFormat, n, string(text))
 }
 
 // follow is the life of one member of the stream's group.
@@ -160,27 +214,74 @@ func (st *stream) follow(ctx context.Context, name string) error {
 			}
 		}
 		return nil
-	}, slices.Concat(st.readOptions(), st.groupOptions, []kgo.Opt{kgo.ConsumerGroup("follow-" + st.topic)})...)
+	}, slices.Concat(readOptions(st.topic), st.groupOptions, []kgo.Opt{kgo.ConsumerGroup("follow-" + st.topic)})...)
 }
 
-// audit reads each partition from its start to the latest acknowledged record.
-func (st *stream) audit(ctx context.Context, name string) error {
-	acked := st.acked.Load()
+// audit reads each partition of the stream's topic, or of a copy, from its start to record acked.
+func (st *stream) audit(ctx context.Context, name, topic string, acked int64) error {
+	began := time.Now()
 	var cursors [partitions]cursor
-	return st.withClient(name, func(client *kgo.Client) error {
+	latest := newLatestKeys()
+	err := st.withClient(name, func(client *kgo.Client) error {
 		for slices.ContainsFunc(cursors[:], func(c cursor) bool { return c.last < acked }) {
 			fetches := client.PollFetches(ctx)
-			fetches.EachRecord(func(r *kgo.Record) { st.check(name, &cursors[r.Partition], r) })
+			fetches.EachRecord(func(r *kgo.Record) {
+				st.check(name, &cursors[r.Partition], r)
+				latest.apply(r.Partition, cursors[r.Partition].last)
+			})
 			if err := fetches.Err(); err != nil {
 				return fmt.Errorf("read up to record %d, now at %+v: %w", acked, cursors, err)
 			}
 		}
 		return nil
-	}, st.readOptions()...)
+	}, readOptions(topic)...)
+	if err != nil || !st.compacted {
+		return err
+	}
+	if took := time.Since(began); took >= tombstoneLife {
+		return fmt.Errorf("the read took %v, so it may have missed a tombstone", took)
+	}
+	for p, keys := range latest {
+		if err := st.writesSince(acked).checkLatest(keys); err != nil {
+			st.fail("%s, partition %d: %v", name, p, err)
+		}
+	}
+	return nil
 }
 
-func (st *stream) readOptions() []kgo.Opt {
-	return []kgo.Opt{kgo.ConsumeTopics(st.topic), kgo.FetchIsolationLevel(kgo.ReadCommitted())}
+// requireAudit is an audit that outlasts any fault, so that records which never arrive fail the test.
+func (st *stream) requireAudit(name, topic string, acked int64) {
+	st.require(name, func(ctx context.Context) error { return st.audit(ctx, name, topic, acked) })
+}
+
+// auditAtRest checks the topic and its table once the writer has stopped.
+func (st *stream) auditAtRest(when string) {
+	st.requireAudit(when+"-audit-"+st.topic, st.topic, st.acked())
+	if st.hasTable {
+		st.requireRows(when + "-rows-" + st.topic)
+	}
+}
+
+// latestKeys has, for each partition of a compacted stream, the N of each key's value.
+type latestKeys [partitions]map[int64]int64
+
+func newLatestKeys() (latest latestKeys) {
+	for p := range latest {
+		latest[p] = map[int64]int64{}
+	}
+	return latest
+}
+
+func (l latestKeys) apply(partition int32, n int64) {
+	if key, tombstone := compactedKey(n); tombstone {
+		delete(l[partition], key)
+	} else {
+		l[partition][key] = n
+	}
+}
+
+func readOptions(topic string) []kgo.Opt {
+	return []kgo.Opt{kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted())}
 }
 
 func (st *stream) check(reader string, c *cursor, r *kgo.Record) {
@@ -191,12 +292,22 @@ func (st *stream) check(reader string, c *cursor, r *kgo.Record) {
 			keptSince = time.UnixMilli(0)
 		}
 	}
-	var l link
-	err := json.Unmarshal(r.Headers[0].Value, &l)
-	if err == nil {
-		err = c.advance(r.Offset, l, keptSince)
-	}
-	if err != nil {
+	l, err := st.verify(r)
+	if err := errors.Join(err, c.advance(r.Offset, l, keptSince)); err != nil {
 		st.fail("%s, partition %d: %v", reader, r.Partition, err)
 	}
+}
+
+// verify returns a record's link, and an error if its key or value is not what the writer has sent.
+func (st *stream) verify(r *kgo.Record) (l link, _ error) {
+	if len(r.Headers) != 1 {
+		return l, fmt.Errorf("offset %d has %d headers", r.Offset, len(r.Headers))
+	}
+	if err := json.Unmarshal(r.Headers[0].Value, &l); err != nil {
+		return l, fmt.Errorf("the header at offset %d: %w", r.Offset, err)
+	}
+	if key, value := st.content(r.Partition, l.N); !bytes.Equal(r.Key, key) || !bytes.Equal(r.Value, value) {
+		return l, fmt.Errorf("offset %d has %q: %.60q, want %q: %.60q", r.Offset, r.Key, r.Value, key, value)
+	}
+	return l, nil
 }
