@@ -9,6 +9,7 @@ import (
 	"log"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"syscall"
@@ -49,6 +50,8 @@ type activity struct {
 }
 
 func TestSoak(t *testing.T) {
+	// Go compiles pprof at its first use, which would otherwise hold up the samples for minutes.
+	must(t, process.Run(exec.CommandContext(t.Context(), "go", "tool", "-n", "pprof")).Err)
 	s := &soak{T: t, pyiceberg: lake.StartReader(t, "pyiceberg"), cluster: startCluster(t)}
 	s.failedRounds = log.New(create(t, "failed-rounds.log"), "", log.LstdFlags)
 	streams := s.createStreams()
