@@ -77,5 +77,4 @@ func (s *soak) restoreCluster(streams []*stream) {
 	}
 	s.source.Start(source)
 	s.AwaitHealth()
-	log.Print("the restored cluster is audited and healthy")
 }

@@ -40,7 +40,7 @@ func (r row) record() (*kgo.Record, error) {
 	return record, errs
 }
 
-// requireRows reads the stream's table until it has all that is acknowledged by now. It asks for no commit.
+// requireRows reads the stream's table until it has all that is acknowledged by now.
 // A wrong row, or a gap before the last row, fails the test at once.
 func (st *stream) requireRows(name string) {
 	acked := st.acked()
