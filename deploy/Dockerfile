@@ -1,6 +1,6 @@
 # Builds the image that `make dist` writes as a file. From the repository's root:
 #
-#   docker build -f deploy/Dockerfile -t ottla:1.0.0 .
+#   docker build -f deploy/Dockerfile -t ottla:1.1.0 .
 #
 # It uses no feature of BuildKit, so Docker's classic builder and podman work too.
 FROM docker.io/library/golang:1.27 AS build

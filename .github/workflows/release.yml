@@ -1,4 +1,4 @@
-# Builds the release files of a tag such as v1.0.0, and keeps them with the run. It publishes nothing.
+# Builds the release files of a tag such as v1.1.0, and keeps them with the run. It publishes nothing.
 name: release
 
 on:

@@ -14,7 +14,7 @@ import (
 )
 
 // baseVersion is the version of this source tree. A build appends the commit's date and hash.
-const baseVersion = "1.0.0"
+const baseVersion = "1.1.0"
 
 // archiveStamp is filled in by git archive (see .gitattributes).
 const archiveStamp = "$Format:%H:%ct$"
@@ -56,7 +56,7 @@ func toolchainRevision(settings []debug.BuildSetting) revision {
 	return revision{hash: values["vcs.revision"], time: at, dirty: values["vcs.modified"] == "true"}
 }
 
-// describeBuild returns the version, such as 1.0.0+20261226.1315f29.dirty, and the commit of the
+// describeBuild returns the version, such as 1.1.0+20261226.1315f29.dirty, and the commit of the
 // first revision that is known. A packaged version replaces the whole version.
 func describeBuild(packaged string, revisions ...revision) (version, commit string) {
 	for _, r := range revisions {

@@ -5,7 +5,7 @@
 name: ottla
 services:
   ottla:
-    image: ottla:1.0.0
+    image: ottla:1.1.0
     ports:
       - 127.0.0.1:9092:9092
       - 127.0.0.1:9080:9080

@@ -5,7 +5,7 @@
 name: ottla-cluster
 
 x-node: &node
-  image: ottla:1.0.0
+  image: ottla:1.1.0
   stop_grace_period: 1m
 
 x-settings: &settings

@@ -63,7 +63,7 @@ func startKubernetes(t *testing.T) *kubernetes {
 	k := &kubernetes{dir: *kubernetesFlag}
 	if k.dir == "" {
 		k.dir = repository + "/bin/kubernetes" // keeps the programs between runs
-		image := buildImage(t, repository, t.TempDir(), "1.0.0")
+		image := buildImage(t, repository, t.TempDir(), "1.1.0")
 		mustRun(t, k.script("down")...) // what an interrupted run has left
 		t.Cleanup(func() { mustRun(t, k.script("down")...) })
 		mustRun(t, k.script("up")...)

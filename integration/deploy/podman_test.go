@@ -22,7 +22,7 @@ import (
 )
 
 // imageName is what the Compose files and the chart call the image.
-const imageName = "ottla:1.0.0"
+const imageName = "ottla:1.1.0"
 
 // engine is a podman with storage of its own, in a network namespace that has no route to anywhere else. That namespace
 // plays the machine: podman's bridges, firewall rules and published ports are in it, and so are the tests' clients.

@@ -17,7 +17,7 @@ x-broker: &broker
 
 services:
   broker-1:
-    image: ottla:1.0.0
+    image: ottla:1.1.0
     ports: ["29092:9092"]
     environment:
       <<: *broker
@@ -26,7 +26,7 @@ services:
     healthcheck:
       test: /opt/kafka/bin/kafka-broker-api-versions.sh --bootstrap-server broker-1:19092 >/dev/null 2>&1 || exit 1
   broker-2:
-    image: ottla:1.0.0
+    image: ottla:1.1.0
     ports: ["39092:9092"]
     environment:
       <<: *broker
@@ -35,7 +35,7 @@ services:
     healthcheck:
       test: [CMD, /opt/kafka/bin/kafka-topics.sh, --bootstrap-server, "broker-2:19092", --list]
   controller:
-    image: ottla:1.0.0
+    image: ottla:1.1.0
     environment:
       <<: *kafka
       KAFKA_NODE_ID: 3
@@ -44,7 +44,7 @@ services:
     healthcheck:
       test: [CMD-SHELL, nc -z localhost 9093]
   setup:
-    image: ottla:1.0.0
+    image: ottla:1.1.0
     command:
       - /bin/bash
       - -ec
