@@ -88,11 +88,11 @@ arm64: build
 	GOARCH=arm64 $(GO) test -exec qemu-aarch64-static -v -vet=off -count=1 -timeout 30m ./log/... ./protocol/...
 	$(GO) test -v -vet=off -count=1 -timeout 15m -tags emulated ./integration/emulated
 
-# For after every change: the unit tests, and the manual's commands on real nodes and clusters.
+# For after every change: the unit tests of the core, and the import rules.
 test:
 	@GO=$(GO) .ci/test quick
 
-# The other tests that need only Go: the large suites of whole nodes, long seeded tests, and other build tags.
+# The other tests that need only Go: the features, whole nodes, the manual's commands, long seeded tests and build tags.
 test-slow:
 	@GO=$(GO) TAGS=$(TAGS) .ci/test slow
 
@@ -123,9 +123,9 @@ api:
 race:
 	CGO_ENABLED=1 $(GO) test -race -cpu 1 -vet=off -count=1 -timeout 120m $(RACE) ./...
 
-# The race detector over the unit tests of concurrent code. RACE_UNIT=--build only compiles them.
+# The race detector over the unit tests of concurrent code.
 race-unit:
-	GO=$(GO) .ci/race $(RACE_UNIT)
+	GO=$(GO) .ci/race
 
 # Every long suite, with one summary at the end. SUITES='faults fuzz' chooses some; .ci/verify lists them.
 # A suite that has passed on this commit runs again only with FORCE=1.
