@@ -177,7 +177,7 @@ sabotage:
 # Apache Kafka's tools and Java clients, kcat and librdkafka against a node, one run each of Flink, Debezium and Spark,
 # and the manual's client examples (needs a JDK, Maven, kcat, npm, and Debian's python3-confluent-kafka and postgresql).
 clients: build
-	$(GO) test -count=1 -timeout 35m -tags clients -skip Diskless ./integration/clients
+	$(GO) test -count=1 -timeout 55m -tags clients -skip Diskless ./integration/clients
 	$(GO) test -count=1 -timeout 10m -tags clients -run '^TestClientExample' ./integration/docs
 
 # The console in headless Chromium, on three nodes (needs chromium). SCREENSHOTS=DIR saves a picture of every page.

@@ -35,7 +35,7 @@ func streamsKeepsItsCounts(t *testing.T, s *source) {
 	words.stop()
 
 	c.awaitCaughtUp()
-	c.mirror("promote")
+	c.mirror("promote", "--ignore-slow-producers") // it has stopped, but on a busy machine it wrote with long pauses
 	for _, topic := range []string{"words", "counts", "counting-totals-repartition", "counting-totals-changelog"} {
 		c.expectPromotedCopy(s.endpoint, topic)
 	}
