@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -181,6 +182,18 @@ func (d *decision) stepRepartition(t *image.Topic, swap *topicrestore.Swap, step
 	return true
 }
 
+// keyCheckTime is how long a producer may place keys by a name's former number of partitions. By default, clients
+// refresh their metadata within ten minutes, and give up a record within five.
+const keyCheckTime = 30 * time.Minute
+
+// keyCheck is for a topic that takes the name of another one now.
+func (d *decision) keyCheck(kind partitioner.Kind, former, t *image.Topic) *topicrestore.KeyCheck {
+	return &topicrestore.KeyCheck{
+		Partitioner: kind, Former: len(former.Partitions), Partitions: len(t.Partitions),
+		UntilMs: d.now.Add(keyCheckTime).UnixMilli(),
+	}
+}
+
 // takeConfigs gives a topic the configs that another has now.
 func (d *decision) takeConfigs(t, from *image.Topic) {
 	has, wanted := d.view.Config(config.Topic, t.Name), d.view.Config(config.Topic, from.Name)
@@ -216,6 +229,7 @@ func (d *decision) cancelRepartition(copied *image.Topic, swap *topicrestore.Swa
 	} else {
 		d.records = append(d.records, record.Of(&record.TopicRename{TopicId: source.ID[:], Name: swap.Name}))
 		back.Ms, back.Epochs = d.now.UnixMilli(), source.NextLeaderEpochs()
+		back.Keys = d.keyCheck(swap.Repartition.Partitioner, copied, source)
 	}
 	d.records = append(d.records, d.view.ReturnRecords(source.ID, back)...)
 }

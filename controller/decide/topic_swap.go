@@ -199,8 +199,12 @@ func (d *decision) finishSwap(t *image.Topic, swap *topicrestore.Swap, step *top
 		case swap.Repartition != nil:
 			replaced := d.view.Return(source.ID)
 			replaced.Repartitioned, back.FormerPartitions = true, len(merged.Partitions)
+			back.Keys = d.keyCheck(swap.Repartition.Partitioner, merged, t)
 			d.records = append(d.records, d.view.ReturnRecords(source.ID, replaced)...)
 		case !swap.Merge:
+			if keys := d.view.KeyCheck(source.ID); keys != nil && merged != nil { // the undo of a repartition
+				back.Keys = d.keyCheck(keys.Partitioner, merged, t)
+			}
 		case merged == nil:
 			outcome.Incomplete = true
 		case step.Keyless == 0:

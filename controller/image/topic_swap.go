@@ -116,16 +116,22 @@ func (i *Image) Return(id protocol.TopicID) topicrestore.Return {
 	return r
 }
 
-// returnSummary is the part of a Return that each offset commit needs, decoded once.
+// returnSummary is the part of a Return that offset commits and producers need, decoded once.
 type returnSummary struct {
 	ms         int64
 	hasOutcome bool
+	keys       *topicrestore.KeyCheck
 }
 
 // ReturnTime returns the Ms of a topic's Return, and whether that has an Outcome. It allocates nothing.
 func (i *Image) ReturnTime(id protocol.TopicID) (ms int64, hasOutcome bool) {
 	r := i.returns.shard(hashID(id))[id]
 	return r.ms, r.hasOutcome
+}
+
+// KeyCheck returns the Keys of a topic's Return, which the caller must not change. It allocates nothing.
+func (i *Image) KeyCheck(id protocol.TopicID) *topicrestore.KeyCheck {
+	return i.returns.shard(hashID(id))[id].keys
 }
 
 // indexReturn follows a config of restoreReturns.
@@ -142,7 +148,7 @@ func (e *editor) indexReturn(c *record.Config) {
 	if err := json.Unmarshal([]byte(c.GetValue()), &r); err != nil {
 		e.bug("cannot note the restore of topic id %v: %v", id, err)
 	}
-	e.returns.set(hashID(id), id, returnSummary{ms: r.Ms, hasOutcome: r.Outcome != nil})
+	e.returns.set(hashID(id), id, returnSummary{ms: r.Ms, hasOutcome: r.Outcome != nil, keys: r.Keys})
 }
 
 // ReturnRecords returns the records that set Return.

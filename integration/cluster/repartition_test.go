@@ -388,3 +388,39 @@ func TestAnOutdatedFileCannotAddThePartitionsThatARepartitionHasRemoved(t *testi
 		}
 	})
 }
+
+func TestAProducerThatKnowsTheFormerNumberOfPartitionsCannotMisplaceAKey(t *testing.T) {
+	withRepartition(t, 1, func(t *testing.T, r repartitionRig) {
+		// produceBy returns the keys that the topic takes from a producer that believes in a number of partitions.
+		produceBy := func(partitions int) (stored []string) {
+			cl := r.all.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+			defer cl.Close()
+			for _, key := range strings.Split("abcdefghijkl", "") {
+				record := &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte(key)}
+				record.Partition = partitioner.Java.Partition(record.Key, partitions)
+				if int(record.Partition) >= r.partitions() {
+					continue
+				}
+				if err := cl.ProduceSync(t.Context(), record).FirstErr(); err == nil {
+					stored = append(stored, key)
+				} else if !errors.Is(err, kerr.InvalidRecord) {
+					t.Fatal(err)
+				}
+			}
+			return stored
+		}
+		r.createTopic("t", 3)
+		r.expectFinish(r.copyTo(5), topicrestore.Finish{}, "")
+		r.restart(0)
+		stored := slices.Concat(produceBy(3), produceBy(5))
+		slices.Sort(stored)
+		r.expectPlaced(5, stored...)
+		same(t, "some keys are refused, and some have not moved", len(stored) > 12 && len(stored) < 24, true)
+
+		r.swap(replacing)
+		r.expectPlaced(3, produceBy(5)...)
+		before := len(produceBy(5))
+		time.Sleep(31 * time.Minute)
+		same(t, "the check has ended", len(produceBy(5)) > before, true)
+	})
+}

@@ -195,7 +195,7 @@ var Rules = []Rule{
 		"values and pure rules, below the image"},
 	{"internal/meta/mirror/position", []string{"protocol"}, "the contract of mirrors and the group coordinator"},
 	{"internal/ingest/...", []string{"protocol", "protocol/config", "log", "log/batch", "log/purgatory",
-		"controller/image", "internal/ingest/..."},
+		"controller/image", "internal/ingest/...", "internal/meta/topicrestore"},
 		"the rules for writing to a topic; features give it their routes through interfaces"},
 	{"internal/meta/mirror/api", []string{"protocol", "internal/meta/mirror/state"},
 		"a format that nodes and tools share"},

@@ -10,6 +10,7 @@ import (
 	"ottla/controller/image"
 	"ottla/internal/ingest/intake"
 	"ottla/internal/ingest/produce"
+	"ottla/internal/meta/topicrestore"
 	"ottla/log/batch"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -55,7 +56,8 @@ type Topic struct {
 	img       *image.Image
 	overrides map[string]string
 	route     route
-	checked   bool
+	checked   bool                   // against schemas
+	keys      *topicrestore.KeyCheck // nil unless the topic was repartitioned a short time ago
 }
 
 // Admit resolves the rules of a topic, or says why it takes no records. The caller has checked the ACLs. With repair,
@@ -72,6 +74,7 @@ func (r *Router) Admit(img *image.Image, topic *image.Topic, repair bool) (Topic
 	}
 	t := Topic{Topic: topic, img: img, overrides: img.Config(config.Topic, topic.Name)}
 	t.checked = r.NewCheck != nil && config.ChecksSchemas(t.overrides)
+	t.keys = activeKeyCheck(img, topic)
 	switch {
 	case r.Diskless == nil || !img.HasPointers(topic.Name):
 	case config.Diskless(t.overrides):

@@ -111,12 +111,12 @@ func (r *Request) writeHere(b *Batch) (pending *Pending, err error) {
 
 // append allocates nothing for a topic without checks.
 func (r *Request) append(b *Batch) error {
-	if !b.Topic.checked {
+	if !b.Topic.checked && b.Topic.keys == nil {
 		return b.Replica.Append(b.Records, r.Acks, b.Options, &b.Info)
 	}
 	return r.withChecker(&b.Topic, func(c batch.Checker) error {
 		o := b.Options
-		o.Checker = c
+		o.Checker = b.withKeyCheck(c)
 		return b.Replica.Append(b.Records, r.Acks, o, &b.Info)
 	})
 }

@@ -3,6 +3,7 @@ package topicrestore
 import (
 	"slices"
 
+	"ottla/internal/meta/partitioner"
 	"ottla/protocol"
 )
 
@@ -74,6 +75,16 @@ type Return struct {
 	Repartitioned bool `json:"repartitioned,omitempty"`
 	// FormerPartitions is set in that copy: how many partitions the replaced topic had.
 	FormerPartitions int `json:"former_partitions,omitempty"`
+	// Keys is set once a repartition, or its undo, has given the topic a name that had another number of partitions.
+	Keys *KeyCheck `json:"keys,omitempty"`
+}
+
+// KeyCheck says which keys a topic refuses, because their producer still knows the name's former number of partitions.
+type KeyCheck struct {
+	Partitioner partitioner.Kind `json:"partitioner"`
+	Former      int              `json:"former"`
+	Partitions  int              `json:"partitions"`
+	UntilMs     int64            `json:"until_ms"`
 }
 
 // Outcome is how a Swap has ended.

@@ -1,0 +1,56 @@
+package ingest
+
+// This file keeps a producer that has outlasted a repartition from writing a key to a second partition.
+
+import (
+	"fmt"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/internal/meta/topicrestore"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// activeKeyCheck returns nil if the topic has no check, or if that has ended. Added partitions end it too, because
+// they move the keys anyway.
+func activeKeyCheck(img *image.Image, t *image.Topic) *topicrestore.KeyCheck {
+	k := img.KeyCheck(t.ID)
+	if k == nil || k.Partitions != len(t.Partitions) || time.Now().UnixMilli() >= k.UntilMs {
+		return nil
+	}
+	return k
+}
+
+// withKeyCheck puts the topic's check of keys, if it has one, before that of schemas, which may be nil.
+func (b *Batch) withKeyCheck(schemas batch.Checker) batch.Checker {
+	if b.Topic.keys == nil {
+		return schemas
+	}
+	return &keyChecker{b.Topic.keys, b.Partition, schemas}
+}
+
+type keyChecker struct {
+	*topicrestore.KeyCheck
+	partition int32
+	next      batch.Checker // may be nil
+}
+
+// Check implements batch.Checker.
+func (c *keyChecker) Check(key, value []byte, headers batch.Headers) error {
+	if c.isPlacedByFormerNumber(key) {
+		const rule = "the producer places keys by the topic's former number of partitions"
+		return &protocol.RuleError{Rule: rule, Err: fmt.Errorf("%s, %d, but the topic was repartitioned to %d; "+
+			"restart the producer", rule, c.Former, c.Partitions)}
+	}
+	if c.next == nil {
+		return nil
+	}
+	return c.next.Check(key, value, headers)
+}
+
+func (c *keyChecker) isPlacedByFormerNumber(key []byte) bool {
+	kind := c.Partitioner
+	return kind.Places(key) && kind.Partition(key, c.Partitions) != c.partition &&
+		kind.Partition(key, c.Former) == c.partition
+}
