@@ -23,6 +23,7 @@ type resetFlags struct {
 	exact  []string
 	dryRun bool
 	out    output
+	first  uncommittedFlag
 }
 
 func newGroupResetOffsets(to *connection) *cobra.Command {
@@ -51,6 +52,7 @@ printed to standard error, except with --output json.`,
 		"instead of --to, a `LIST` of one topic's partitions and offsets, such as orders:0=15,1=none; repeatable")
 	c.MarkFlagsMutuallyExclusive("offsets", "to")
 	c.MarkFlagsMutuallyExclusive("offsets", "topic")
+	f.first.flag(c)
 	f.out.flag(c)
 	return withYes(c)
 }
@@ -68,6 +70,9 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 		if errors.Is(err, groupadmin.ErrNoOffsets) {
 			return fmt.Errorf("group %s does not exist or has no committed offsets: check the name with "+
 				`"ottla group list", or name the topics with --topic`, group)
+		}
+		if err == nil {
+			err = f.first.place(c, cl, group, &plan, f.dryRun)
 		}
 		if err == nil && !f.dryRun {
 			err = applyReset(c, cl, group, plan)
@@ -109,9 +114,42 @@ func applyReset(c *cobra.Command, cl *kgo.Client, group string, plan groupadmin.
 	if err := confirmLoss(c, loss.ForecastReset(c.Context(), cl, plan)...); err != nil {
 		return err
 	}
-	err := groupadmin.ApplyReset(c.Context(), cl, group, plan.After)
+	err := groupadmin.ApplyReset(c.Context(), cl, group, plan)
 	if err != nil && groupadmin.MayHaveReset(err) {
 		printUndo(c, "Some offsets may have changed. To put them back", group, plan)
+	}
+	return err
+}
+
+// uncommittedFlag says where a running group goes on in the partitions in which it has never committed.
+type uncommittedFlag struct{ position string }
+
+func (f *uncommittedFlag) flag(c *cobra.Command) {
+	c.Flags().StringVar(&f.position, "uncommitted", "",
+		"the `POSITION` for partitions in which a running group has never committed: start, end or @TIME")
+}
+
+// place refuses a plan that needs the flag. A dry run only says so.
+func (f *uncommittedFlag) place(
+	c *cobra.Command, cl *kgo.Client, group string, plan *groupadmin.ResetPlan, dryRun bool,
+) error {
+	if f.position != "" {
+		err := plan.PlaceUncommitted(c.Context(), cl, admin.Position{Text: f.position, Name: "--uncommitted"})
+		if err == nil && plan.Uncommitted.IsInDoubt() {
+			fmt.Fprintln(c.ErrOrStderr(), plan.Uncommitted.Outcome())
+		}
+		return err
+	}
+	if !plan.Uncommitted.IsInDoubt() {
+		return nil
+	}
+	err := fmt.Errorf("group %s has never committed in %s, so its members could skip records there when they "+
+		"rejoin; nothing was changed. Add --uncommitted start if they read from the earliest offset. If they "+
+		"began at the latest one, give the time when they were started, such as --uncommitted @2h",
+		cell(group), plan.Uncommitted.Partitions())
+	if dryRun {
+		warnf(c, "%v", err)
+		return nil
 	}
 	return err
 }

@@ -21,6 +21,7 @@ type skipFlags struct {
 	offset, from int64
 	dryRun       bool
 	out          output
+	first        uncommittedFlag
 }
 
 func newGroupSkip(to *connection) *cobra.Command {
@@ -46,6 +47,7 @@ the skip, except with --output json.`,
 	c.Flags().Int64Var(&f.offset, "offset", 0, "the record's `OFFSET`")
 	c.Flags().Int64Var(&f.from, "from", 0, "also skip the records from this `OFFSET` up to that record")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the record without skipping it")
+	f.first.flag(c)
 	f.out.flag(c)
 	return c
 }
@@ -78,6 +80,9 @@ func (f *skipFlags) skip(c *cobra.Command, cl *kgo.Client, group string) error {
 		return fmt.Errorf("group %s has not committed %s, and would skip them too; nothing was skipped. If its "+
 			"consumer has processed them, as one does that commits after each poll, add --from %d",
 			cell(group), plan.Preceding(), plan.First)
+	}
+	if err := f.first.place(c, cl, group, &plan.ResetPlan, f.dryRun); err != nil {
+		return err
 	}
 	if !f.dryRun {
 		err = groupadmin.ApplySkip(c.Context(), cl, group, plan)

@@ -15,10 +15,11 @@ import (
 	"ottla/protocol"
 )
 
-// retryPoison consumes the topic "orders" in the group "billing", and seeks back whenever it gets the value "poison".
-// The function that it returns waits for some values, and fails the test if it gets others than those or the poison.
+// retryPoison consumes the topics "orders" and "refunds" in the group "billing", and seeks back whenever it gets the
+// value "poison". The function that it returns waits for some values, and fails the test if it gets others than those
+// or the poison.
 func retryPoison(t *testing.T, address string, opts ...kgo.Opt) (expect func(values ...string)) {
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address), kgo.ConsumeTopics("orders"),
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address), kgo.ConsumeTopics("orders", "refunds"),
 		kgo.ConsumerGroup("billing"), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.HeartbeatInterval(50*time.Millisecond), kgo.FetchMaxWait(50*time.Millisecond))...)
 	if err != nil {
@@ -211,4 +212,33 @@ func TestAnOldConsolePageSkipsNothing(t *testing.T) {
 		t.Errorf("status %d: %s", status, page)
 	}
 	b.says(t, "", "group reset billing --to 2 --dry-run", "orders 0 2 2")
+}
+
+func TestAResetLosesNothingWhereARunningGroupHasNeverCommitted(t *testing.T) {
+	for name, opts := range map[string][]kgo.Opt{"classic": nil, "consumer": {kgo.ServerSideBalancer()}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := startFailingNode(t)
+			t.Cleanup(func() { n.stop(t) }) // after the consumer has left
+			b := broker{address: n.Addr().String()}
+			b.says(t, "", "topic create orders -p 1")
+			b.says(t, "", "topic create refunds -p 2")
+			b.says(t, "poison\n", "produce orders")
+			b.says(t, "x\ny\n", "produce refunds --partition 1")
+			b.says(t, "", "group reset billing --topic orders --to start")
+			retryPoison(t, b.address, append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))...)("poison")
+
+			const skip = "group skip billing --topic=orders --partition=0 --offset=0"
+			b.failsWith(t, skip, "has never committed in refunds-1,")
+			b.failsWith(t, "group reset billing --topic orders --to end --yes", "has never committed in refunds-1,")
+			b.says(t, "", skip+" --dry-run", "Would skip", "Add --uncommitted start")
+			const page = "/console/group/skip?name=billing&topic=orders&partition=0&offset=0"
+			_, question := n.browse(t, page, url.Values{"offset": {"0"}})
+			if !strings.Contains(question, "2 records left") {
+				t.Errorf("the console asks: %s", question)
+			}
+			b.says(t, "", skip+" --uncommitted -1", "Skipped", "1 record left to read")
+			b.says(t, "", "group describe billing", "orders 0 1 1 0", "refunds 0 0 0 0", "refunds 1 1 2 1")
+		})
+	}
 }

@@ -184,7 +184,7 @@ func (h *history) resetPosition(t *topic) {
 		return err
 	})
 	reset := func(ctx context.Context, cl *kgo.Client) error {
-		return groupadmin.ApplyReset(ctx, cl, group, plan.After)
+		return groupadmin.ApplyReset(ctx, cl, group, plan)
 	}
 	if err != nil || !h.move(t, group, position{offset: plan.After[t.name][0].At}, reset) || h.chance(30) {
 		return

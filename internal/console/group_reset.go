@@ -207,6 +207,14 @@ func (r *request) rememberUndo(group string, plan groupadmin.ResetPlan) string {
 	return link("/console/group", "name", group, "undo", key.token)
 }
 
+// askAbout adds the records that a running group gets because it has never committed in their partitions.
+func (c *confirmation) askAbout(u groupadmin.Uncommitted) {
+	if u.IsInDoubt() {
+		c.Details = append(c.Details, u.Outcome()+" If its consumers began at the end, that includes records from "+
+			"before they were started. To leave those out, first reset these partitions to that time.")
+	}
+}
+
 func applyReset(r *request, g groupadmin.ListedGroup) error {
 	if needsNoValue(r.field("to")) && r.field("value") == r.arg("value") {
 		r.http.PostForm.Set("value", "") // it is left over from the previous choice
@@ -229,10 +237,11 @@ func applyReset(r *request, g groupadmin.ListedGroup) error {
 		return err
 	}
 	question := confirmation{Section: "groups", Title: "Reset the offsets?", Button: "Reset", Cancel: r.linkWith()}
+	question.askAbout(plan.Uncommitted)
 	if err := r.confirmLoss(question, func() []string { return loss.ForecastReset(r.ctx, r.client, plan) }); err != nil {
 		return err
 	}
-	if err := groupadmin.ApplyReset(r.ctx, r.client, g.Group, offsets); err != nil {
+	if err := groupadmin.ApplyReset(r.ctx, r.client, g.Group, plan); err != nil {
 		return refusal(err)
 	}
 	notice := fmt.Sprintf("Reset the offsets of %s.", plural(int64(len(offsets.Sorted())), "partition"))

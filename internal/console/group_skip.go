@@ -75,6 +75,7 @@ func applySkip(r *request, g groupadmin.ListedGroup) error {
 		question.Details = append(question.Details, "The group has already committed this record, so its offset stays.")
 		notice = "The members are rejoining. The group's offset has not changed."
 	}
+	question.askAbout(plan.Uncommitted)
 	if err := r.confirm(question); err != nil {
 		return err
 	}

@@ -31,8 +31,11 @@ type ResetPlan struct {
 	Members int
 	// NeverJoined says that the group exists, but no consumer has joined it.
 	NeverJoined bool
+	// Uncommitted has the offsets for the other partitions of a running group that has never committed there.
+	Uncommitted Uncommitted
 
 	exists bool
+	reads  []string // the topics of members that may have auto.offset.reset=latest
 }
 
 // Disruption says what the reset does to a running group, by the offsets that it has now.
@@ -87,7 +90,8 @@ func PlanReset(
 			plan.After.Add(kadm.Offset{Topic: topic, Partition: partition, At: s.Next, LeaderEpoch: -1})
 		}
 	}
-	return plan, nil
+	err = plan.PlaceUncommitted(ctx, cl, logStart)
+	return plan, err
 }
 
 // PlanExactReset is PlanReset for given offsets. It takes those outside the log too, since a group can have had them.
@@ -104,7 +108,7 @@ func PlanExactReset(ctx context.Context, cl *kgo.Client, group string, offsets k
 	}
 	for _, topic := range topics {
 		partitions := slices.Sorted(maps.Keys(offsets[topic]))
-		logs, err := admin.Position{Text: "start"}.Resolve(ctx, kadm.NewClient(cl), topic, partitions)
+		logs, err := logStart.Resolve(ctx, kadm.NewClient(cl), topic, partitions)
 		if err != nil {
 			return ResetPlan{}, err
 		}
@@ -119,7 +123,8 @@ func PlanExactReset(ctx context.Context, cl *kgo.Client, group string, offsets k
 			}
 		}
 	}
-	return plan, nil
+	err = plan.PlaceUncommitted(ctx, cl, logStart)
+	return plan, err
 }
 
 // beginPlan returns a plan without new offsets.
@@ -142,8 +147,9 @@ func beginPlan(ctx context.Context, cl *kgo.Client, group string) (ResetPlan, er
 	return plan, nil
 }
 
-// ApplyReset commits exactly the given offsets, and makes the group's members rejoin. A queue must have none.
-func ApplyReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.Offsets) error {
+// ApplyReset commits exactly the plan's offsets, and makes the group's members rejoin. A queue must have none.
+func ApplyReset(ctx context.Context, cl *kgo.Client, group string, plan ResetPlan) error {
+	offsets := plan.After
 	described, err := describeForReset(ctx, cl, group)
 	if err != nil {
 		return err
@@ -151,10 +157,10 @@ func ApplyReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.
 	if described.IsQueue {
 		err = setShareOffsets(ctx, cl, group, offsets)
 	} else {
-		err = sendReset(ctx, cl, resetRequest(group, offsets), "stop its consumers first")
+		err = sendReset(ctx, cl, plan.request(group), "stop its consumers first")
 	}
 	if err != nil {
-		return admin.Needs(err, "read", "topic", slices.Sorted(maps.Keys(offsets))...)
+		return plan.needsRead(err)
 	}
 	err = deleteUnset(ctx, cl, group, described.IsQueue, offsets)
 	if errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.GroupSubscribedToTopic) {
@@ -196,11 +202,15 @@ func describeForReset(ctx context.Context, cl *kgo.Client, group string) (plan R
 	described, err := kadm.NewClient(cl).DescribeGroups(ctx, group)
 	d := described[group]
 	state, members, err := d.State, d.Members, cmp.Or(err, d.Err)
+	plan.reads = classicTopics(d)
 	if notClassic(state, err) {
 		var listed ListedGroup
 		if listed, err = FindGroup(ctx, cl, group); err == nil {
 			g := DescribeMembers(ctx, cl, listed)
 			state, members, plan.IsQueue, err = g.State, g.Members, g.Type == "share", g.DescribeErr
+			if g.Type == "consumer" { // Streams resets to the earliest offset
+				plan.reads = g.subscribed
+			}
 		}
 	} else {
 		plan.NeverJoined = d.ProtocolType == ""
@@ -217,21 +227,35 @@ func describeForReset(ctx context.Context, cl *kgo.Client, group string) (plan R
 	return plan, nil
 }
 
-// resetRequest is a plain commit for a broker that does not know the tag, so that one accepts it only without members.
-func resetRequest(group string, offsets kadm.Offsets) *kmsg.OffsetCommitRequest {
+// request is a plain commit for a broker that does not know the tag, so that one accepts it only without members.
+// The topics of After come first, and so do its partitions.
+func (p ResetPlan) request(group string) *kmsg.OffsetCommitRequest {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group
 	req.UnknownTags.Set(offsetreset.Tag, nil)
-	for topic, partitions := range offsets {
-		t := kmsg.OffsetCommitRequestTopic{Topic: topic}
-		for _, o := range partitions {
-			p := kmsg.NewOffsetCommitRequestTopicPartition()
-			p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = o.Partition, o.At, o.LeaderEpoch, &o.Metadata
-			t.Partitions = append(t.Partitions, p)
+	index := map[string]int{}
+	for _, o := range slices.Concat(p.After.Sorted(), p.Uncommitted.offsets.Sorted()) {
+		partition := kmsg.NewOffsetCommitRequestTopicPartition()
+		partition.Partition, partition.Offset = o.Partition, o.At
+		partition.LeaderEpoch, partition.Metadata = o.LeaderEpoch, &o.Metadata
+		if _, isFirst := p.Uncommitted.offsets.Lookup(o.Topic, o.Partition); isFirst {
+			offsetreset.SetInt64(&partition.UnknownTags, offsetreset.ExpectedTag, -1)
 		}
-		req.Topics = append(req.Topics, t)
+		if _, found := index[o.Topic]; !found {
+			index[o.Topic] = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: o.Topic})
+		}
+		t := &req.Topics[index[o.Topic]]
+		t.Partitions = append(t.Partitions, partition)
 	}
 	return req
+}
+
+// needsRead names the right that a denied request lacks.
+func (p ResetPlan) needsRead(err error) error {
+	topics := slices.AppendSeq(slices.Collect(maps.Keys(p.After)), maps.Keys(p.Uncommitted.offsets))
+	slices.Sort(topics)
+	return admin.Needs(err, "read", "topic", slices.Compact(topics)...)
 }
 
 // resetRefusal is the failure of a reset that has changed nothing.
@@ -259,7 +283,7 @@ func sendReset(ctx context.Context, cl *kgo.Client, req *kmsg.OffsetCommitReques
 		cause = "its coordinator does not offer this, because it is Apache Kafka or an older ottla, or the cluster's " +
 			"upgrade is not finalized; " + advice
 	case offsetreset.ErrMoved:
-		cause = "its offset has just changed; check whether it is still stuck"
+		cause = "its offset has just changed; check whether it still has to be moved"
 	case kerr.UnstableOffsetCommit:
 		cause = "an open transaction holds its offset in that partition; try again when that has ended"
 	default:

@@ -46,7 +46,7 @@ func PlanSkip(
 	if err := admin.CheckNotRestoring(ctx, cl, tp.Topic); err != nil {
 		return SkipPlan{}, err
 	}
-	logs, err := admin.Position{Text: "start"}.Resolve(ctx, kadm.NewClient(cl), tp.Topic, []int32{tp.Partition})
+	logs, err := logStart.Resolve(ctx, kadm.NewClient(cl), tp.Topic, []int32{tp.Partition})
 	if err != nil {
 		return SkipPlan{}, err
 	}
@@ -76,7 +76,8 @@ func PlanSkip(
 	p.After.Add(kadm.Offset{
 		Topic: tp.Topic, Partition: tp.Partition, At: offset + 1, LeaderEpoch: -1, Metadata: before.Metadata,
 	})
-	return p, nil
+	err = p.PlaceUncommitted(ctx, cl, logStart)
+	return p, err
 }
 
 // NextRecord advances an offset past markers, aborted records and gaps, but not beyond limit. It stops at what it
@@ -123,10 +124,10 @@ func (p SkipPlan) DescribeRecord() string {
 
 // ApplySkip carries out the plan, unless the group's offset has changed since.
 func ApplySkip(ctx context.Context, cl *kgo.Client, group string, p SkipPlan) error {
-	req := resetRequest(group, p.After)
+	req := p.request(group)
 	req.Generation = math.MaxInt32 // so that a broker that would not compare the offset refuses also an empty group
 	req.Topics[0].TopicID = p.TopicID
 	offsetreset.SetInt64(&req.Topics[0].Partitions[0].UnknownTags, offsetreset.ExpectedTag, p.Committed)
 	err := sendReset(ctx, cl, req, `stop its consumers, and use "ottla group reset-offsets"`)
-	return admin.Needs(err, "read", "topic", p.Record.Topic)
+	return p.needsRead(err)
 }

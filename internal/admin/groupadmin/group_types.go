@@ -89,6 +89,8 @@ type Group struct {
 	kadm.DescribedGroupLag
 	Type     string
 	Assigned []kadm.TopicsSet // the partitions of each of Members
+
+	subscribed []string // by the members of a group of the type "consumer"
 }
 
 // DescribeMembers returns a group without its lag. If that fails, DescribeErr is set.
@@ -167,6 +169,10 @@ func (g *Group) describeConsumers(ctx context.Context, coordinator *kgo.Broker) 
 			partitions.Add(t.Topic, t.Partitions...)
 		}
 		g.add(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, partitions)
+		g.subscribed = append(g.subscribed, m.SubscribedTopics...)
+		for _, t := range m.TargetAssignment.TopicPartitions { // has the matches of a regular expression
+			g.subscribed = append(g.subscribed, t.Topic)
+		}
 	}
 	return kerr.ErrorForCode(d.ErrorCode)
 }

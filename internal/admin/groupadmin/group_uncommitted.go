@@ -1,0 +1,101 @@
+package groupadmin
+
+// This file keeps a reset from losing records in the partitions that it does not name. It makes the members rejoin, and
+// with auto.offset.reset=latest they would then start at the end wherever the group has no offset.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+)
+
+var logStart = admin.Position{Text: "start"}
+
+// Uncommitted has a first offset for each partition that a running group reads, and in which neither the group nor the
+// reset has one.
+type Uncommitted struct {
+	offsets     kadm.Offsets
+	withRecords []string // the names of the partitions that are not empty
+	records     int64    // from the offsets on
+}
+
+// IsInDoubt reports whether the right offsets depend on the consumers' auto.offset.reset, which only a person knows.
+func (u Uncommitted) IsInDoubt() bool { return len(u.withRecords) > 0 }
+
+// Partitions names those that are in doubt.
+func (u Uncommitted) Partitions() string { return admin.Abbreviate(u.withRecords) }
+
+// Outcome says in a sentence what the offsets that are in doubt mean for the group.
+func (u Uncommitted) Outcome() string {
+	return fmt.Sprintf("The group has never committed in %s, and goes on there with %s left to read.",
+		u.Partitions(), admin.Quantity(int(u.records), "record"))
+}
+
+// PlaceUncommitted sets Uncommitted to a position. A new plan has it at the start, which skips nothing.
+func (p *ResetPlan) PlaceUncommitted(ctx context.Context, cl *kgo.Client, at admin.Position) error {
+	p.Uncommitted = Uncommitted{}
+	topics := slices.Compact(slices.Sorted(slices.Values(p.reads)))
+	if len(topics) == 0 {
+		return nil
+	}
+	adm := kadm.NewClient(cl)
+	described, err := adm.ListTopics(ctx, topics...)
+	if err != nil {
+		return admin.Cannot("describe the group's topics", err, "")
+	}
+	for _, t := range described.Sorted() {
+		if errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
+			continue // the members wait for it
+		}
+		if t.Err != nil {
+			return admin.ToDescribe.Topic(t.Topic).Cannot("check the group's offsets in topic", t.Err, "")
+		}
+		partitions := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Partitions)), func(partition int32) bool {
+			before, found := p.Before.Lookup(t.Topic, partition)
+			_, isReset := p.After.Lookup(t.Topic, partition)
+			return isReset || (found && before.At >= 0)
+		})
+		if err := p.Uncommitted.add(ctx, adm, t.Topic, partitions, at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (u *Uncommitted) add(
+	ctx context.Context, adm *kadm.Client, topic string, partitions []int32, at admin.Position,
+) error {
+	if len(partitions) == 0 {
+		return nil
+	}
+	logs, err := logStart.Resolve(ctx, adm, topic, partitions)
+	unread := logs
+	if err == nil && at != logStart {
+		unread, err = at.Resolve(ctx, adm, topic, partitions)
+	}
+	if err != nil {
+		return err
+	}
+	for _, n := range partitions {
+		u.offsets.Add(kadm.Offset{Topic: topic, Partition: n, At: unread[n].Next, LeaderEpoch: -1})
+		u.records += unread[n].End - unread[n].Next
+		if logs[n].Next < logs[n].End {
+			u.withRecords = append(u.withRecords, admin.PartitionName(topic, n))
+		}
+	}
+	return nil
+}
+
+// classicTopics returns the topics of a classic group's members. During a rebalance a group shows no subscriptions, but
+// it still shows the last assignment.
+func classicTopics(g kadm.DescribedGroup) []string {
+	return append(g.JoinTopics(), g.AssignedPartitions().Topics()...)
+}
