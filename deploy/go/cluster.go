@@ -74,12 +74,12 @@ func (c *Cluster) TLSConfig() *tls.Config {
 }
 
 // Shared is a cluster that tests use in turn. Tests that run at the same time get one cluster each,
-// so that one test's faults and resets never reach another.
+// so that one test's faults and resets never reach another. A test therefore takes the addresses from
+// the Cluster that Use returns.
 type Shared struct {
-	Endpoints // of the first cluster, which is the only one unless tests overlap
-	options   Options
-	mu        sync.Mutex
-	idle      []*process
+	options Options
+	mu      sync.Mutex
+	idle    []*process
 }
 
 // Share starts a cluster for many tests. Call it in TestMain, and Close after m.Run.
@@ -88,7 +88,7 @@ func Share(o Options) (*Shared, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Shared{Endpoints: p.endpoints, options: o, idle: []*process{p}}, nil
+	return &Shared{options: o, idle: []*process{p}}, nil
 }
 
 // Use resets the cluster, and lends it to the test until that ends.

@@ -25,6 +25,9 @@ const keptWarningBytes = 4000
 var mayBeSecret = regexp.MustCompile(
 	`^[^=]*(password|passphrase|secret|token|credentials?|key|jaas\.config|users)=|://.*[@?]`)
 
+// The binary resolves a reference such as ${env:NAME} in an argument, but not within a variable's value.
+var reference = regexp.MustCompile(`\$\{[^}:]*:[^}]*\}`)
+
 // findBinary looks beside this source file. After -trimpath or `go mod vendor`, it asks where go.mod has the module.
 var findBinary = sync.OnceValues(func() (string, error) {
 	platform := runtime.GOOS + "_" + runtime.GOARCH
@@ -65,7 +68,7 @@ func (o Options) arguments() (args, env []string) {
 	}
 	args = []string{"serve", "--throwaway", fmt.Sprint("--nodes=", o.Nodes)}
 	for key, value := range o.Settings {
-		if mayBeSecret.MatchString(key+"="+value) && !strings.Contains(value, "${") {
+		if mayBeSecret.MatchString(key+"="+value) && !reference.MatchString(value) {
 			variable := fmt.Sprint("SECRET_SETTING_", len(env))
 			env = append(env, variable+"="+value)
 			value = "${env:" + variable + "}"

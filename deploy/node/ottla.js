@@ -10,6 +10,8 @@ const binary = join(__dirname, "bin", "ottla");
 
 /** Such a KEY=VALUE goes through the environment, because the binary refuses a secret among its arguments. */
 const mayBeSecret = /^[^=]*(password|passphrase|secret|token|credentials?|key|jaas\.config|users)=|:\/\/.*[@?]/;
+/** The binary resolves a reference to a variable or a file in an argument, but not within a variable's value. */
+const reference = /\$\{[^}:]*:[^}]*\}/;
 
 /** The ottla process, which answers its start and each command with one line of JSON. */
 class Server {
@@ -174,7 +176,7 @@ async function start({ nodes = 1, settings = {}, apply, secure, port, advertise,
   const env = { ...process.env };
   for (const [number, [key, value]] of Object.entries(settings).entries()) {
     let argument = String(value);
-    if (mayBeSecret.test(`${key}=${argument}`) && !argument.includes("${")) {
+    if (mayBeSecret.test(`${key}=${argument}`) && !reference.test(argument)) {
       env[`SECRET_SETTING_${number}`] = argument;
       argument = `\${env:SECRET_SETTING_${number}}`;
     }

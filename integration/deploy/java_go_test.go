@@ -30,7 +30,7 @@ func testJarFaults(t *testing.T, jar string) {
 	noError(t, err)
 	noError(t, free.Close())
 	a.run(fmt.Sprintf("sed -i s/19092/%d/g src/test/java/OptionsTest.java", free.Addr().(*net.TCPAddr).Port))
-	a.passes(t, "mvn test -Dtest='OptionsTest*,FaultsTest'", `Tests run: 25, Failures: 0, Errors: 0, Skipped: 1\n`)
+	a.passes(t, "mvn test -Dtest='OptionsTest*,FaultsTest'", `Tests run: 26, Failures: 0, Errors: 0, Skipped: 1\n`)
 	a.passes(t, fmt.Sprintf("mvn surefire:test -Dtest=ManyTest -D%[1]s.enabled=true -D%[1]s.config.strategy=fixed "+
 		"-D%[1]s.config.fixed.parallelism=%[2]d -D%[1]s.config.fixed.max-pool-size=%[2]d",
 		"junit.jupiter.execution.parallel", workers), `Tests run: 200, Failures: 0, Errors: 0, Skipped: 0\n`)

@@ -253,6 +253,9 @@ func TestAThrowawayNodeIsPausedUntilItsLastPauseEnds(t *testing.T) {
 	c.do(`{"do":"kill","node":1}`)
 	for command, reason := range map[string]string{
 		`{"do":"pause","node":1}`:                 "cannot pause node 1",
+		`{"do":"disconnect","topic":""}`:          "is empty",
+		`{"do":"disconnect","client_id":""}`:      "is empty",
+		`{"do":"delay","ms":1,"request":""}`:      "is empty",
 		`{"do":"pause","node":2}`:                 "there is no node 2",
 		`{"do":"pause","Node":2}`:                 "unknown field",
 		`{"do":"cut","node":1,"other":0}`:         "there is no node 0",

@@ -95,6 +95,8 @@ func (c *Cluster) parse(line string) (command, error) {
 		switch {
 		case string(value) == "null":
 			delete(fields, name)
+		case string(value) == `""`: // as a scope it would match every request
+			return cmd, fmt.Errorf("the field %.40q is empty; give it a value, or leave it out", name)
 		case name != strings.ToLower(name): // encoding/json would take it for the field in lower case
 			return cmd, fmt.Errorf("unknown field %.40q", name)
 		case name == "node" || name == "other" || name == "to":

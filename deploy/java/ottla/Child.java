@@ -25,6 +25,8 @@ final class Child {
     /** Such a value goes through the environment, because the binary refuses a secret among its arguments. */
     private static final Pattern MAY_BE_SECRET = Pattern.compile(
         "^[^=]*(password|passphrase|secret|token|credentials?|key|jaas\\.config|users)=|://.*[@?]");
+    /** The binary resolves a reference such as ${env:NAME} in an argument, but not within a variable's value. */
+    private static final Pattern REFERENCE = Pattern.compile("\\$\\{[^}:]*:[^}]*}");
 
     private final BlockingQueue<String> answers = new LinkedBlockingQueue<>(); // an empty one is the end
     private final Process process;
@@ -32,6 +34,7 @@ final class Child {
     private final Thread warningReader;
     private final Json ready;
     private volatile String warnings = "";
+    private volatile boolean closed;
 
     Child(int nodes, String... flags) {
         try {
@@ -40,7 +43,7 @@ final class Child {
             ProcessBuilder builder = new ProcessBuilder(command);
             for (String flag : flags) {
                 String setting = flag.replaceFirst("^--set=", "");
-                if (!setting.startsWith("-") && setting.contains("=") && !setting.contains("${")
+                if (!setting.startsWith("-") && setting.contains("=") && !REFERENCE.matcher(setting).find()
                         && MAY_BE_SECRET.matcher(setting).find()) {
                     String value = setting.split("=", 2)[1], variable = "SECRET_SETTING_" + command.size();
                     builder.environment().put(variable, value);
@@ -64,10 +67,13 @@ final class Child {
     }
 
     boolean isAlive() {
-        return process.isAlive();
+        return !closed && process.isAlive();
     }
 
+    /** Waits for the end of the process, also in a thread that was interrupted before, as by JUnit's timeout. */
     void close() {
+        closed = true;
+        boolean interrupted = Thread.interrupted();
         process.toHandle().destroy(); // Process.destroy would also close the pipes, and lose the last warnings
         try {
             if (!process.waitFor(TIMEOUT_SECONDS, SECONDS)) {
@@ -76,13 +82,17 @@ final class Child {
             }
             SECONDS.timedJoin(warningReader, TIMEOUT_SECONDS);
         } catch (InterruptedException e) {
-            Thread.currentThread().interrupt(); // ottla has the signal, and cleans up by itself
+            interrupted = true; // ottla has the signal, and cleans up by itself
+        } finally {
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
         }
     }
 
     /** Sends a command, and returns its answer. An option replaces an argument with the same name. */
     synchronized Json command(String verb, List<Option> arguments, Option... options) {
-        if (!process.isAlive()) {
+        if (!isAlive()) {
             throw new IllegalStateException("ottla: " + verb + ": the cluster has stopped");
         }
         Map<String, Object> fields = new HashMap<>(Map.of("do", verb));

@@ -21,6 +21,8 @@ __all__ = ["BINARY", "Cluster", "Fault", "Node", "OttlaError", "Record", "Scope"
 
 # Such a KEY=VALUE goes through the environment, because the binary refuses a secret among its arguments.
 _MAY_BE_SECRET = re.compile(r"^[^=]*(password|passphrase|secret|token|credentials?|key|jaas\.config|users)=|://.*[@?]")
+# The binary resolves a reference such as ${env:NAME} in an argument, but not within a variable's value.
+_REFERENCE = re.compile(r"\$\{[^}:]*:[^}]*\}")
 
 BINARY = Path(__file__).with_name("ottla")
 """The ottla binary inside this package."""
@@ -122,7 +124,7 @@ class Cluster:
         environment = dict(os.environ)
         for number, (key, value) in enumerate((settings or {}).items()):
             argument = str(value)
-            if _MAY_BE_SECRET.search(f"{key}={argument}") and "${" not in argument:
+            if _MAY_BE_SECRET.search(f"{key}={argument}") and not _REFERENCE.search(argument):
                 environment[f"SECRET_SETTING_{number}"] = argument
                 argument = f"${{env:SECRET_SETTING_{number}}}"
             command.append(f"--set={key}={argument}")

@@ -57,6 +57,15 @@ class OptionsTest {
         }
     }
 
+    @Test
+    void anInterruptedThreadStillWaitsForTheEnd() {
+        Cluster kafka = new Cluster(1);
+        Thread.currentThread().interrupt();
+        kafka.close();
+        assertTrue(Thread.interrupted());
+        assertFalse(Files.exists(kafka.data()));
+    }
+
     /** A constructor's cluster ends with its instance, also if the test is skipped. */
     @Nested
     class InstanceForEachTest {

@@ -59,7 +59,7 @@ class PackageTest {
     @Test
     void secretsGoThroughTheEnvironment() {
         assertFails("use at least 16", () -> new Cluster(1, "--set=ottla.cluster.secret=short"));
-        new Cluster(1, "--set", "ottla.cluster.secret=long-enough-for-a-cluster").close();
+        new Cluster(1, "--set", "ottla.cluster.secret=long-enough-${for}-a-cluster").close();
     }
 
     @Test

@@ -204,7 +204,8 @@ test("reset leaves only what was applied", async () => {
 });
 
 test("a secured cluster needs its settings", async () => {
-  await using secured = await start({ nodes: 3, secure: true });
+  const settings = { "ottla.cluster.secret": `long-enough-\${for}-a-cluster` };
+  await using secured = await start({ nodes: 3, secure: true, settings });
   const { kafkajs, librdkafka } = secured.clientSettings;
   assert.ok(kafkajs.sasl && secured.security);
   assert.equal(librdkafka["ssl.ca.location"], secured.security.caFile);

@@ -17,7 +17,7 @@ def connect(address: str) -> None:
     socket.create_connection((host, int(port))).close()
 
 
-@pytest.mark.ottla(settings={"num.partitions": 7}, apply="topics.yaml")
+@pytest.mark.ottla(settings={"num.partitions": 7, "ottla.cluster.secret": "long-${enough}-secret"}, apply="topics.yaml")
 def test_options_reach_the_node(kafka_broker: Cluster) -> None:
     def ottla(*args: str) -> str:
         return subprocess.check_output(["ottla", *args, "-b", kafka_broker.bootstrap_servers], text=True)

@@ -111,7 +111,7 @@ var impatient = []kgo.Opt{
 
 func TestFailIsRetried(t *testing.T) {
 	kafka := shared.Use(t)
-	equal(t, kafka.BootstrapServers, shared.BootstrapServers)
+	equal(t, len(kafka.Brokers), 3)
 	fault := kafka.Fail("Produce", "NOT_ENOUGH_REPLICAS",
 		ottlatest.Topic("applied"), ottlatest.Partition(0), ottlatest.ClientID("shop"), ottlatest.Times(3))
 	defer fault.End()

@@ -41,7 +41,7 @@ func TestPortAdvertiseAndSettings(t *testing.T) {
 	port := free.Addr().(*net.TCPAddr).Port
 	must(t, free.Close())
 	kafka := ottlatest.Start(t, ottlatest.Options{Port: port, Advertise: []string{fmt.Sprint("localhost:", port)},
-		Settings: map[string]string{"num.partitions": "2", "ottla.cluster.secret": "long-enough-for-a-cluster"}})
+		Settings: map[string]string{"num.partitions": "2", "ottla.cluster.secret": "long-enough-${for}-a-cluster"}})
 	cl := client(t, kafka)
 	must(t, send(t, cl, "a"))
 	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl)
