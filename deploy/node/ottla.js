@@ -170,8 +170,28 @@ function decodeRecord(record) {
   return { ...record, key: decode(record.key), value: decode(record.value), headers };
 }
 
+/**
+ * Refuses a number or a string in the place of options, which JavaScript would spread to nothing.
+ * @template {object} T
+ * @param {T | undefined} options
+ * @returns {Partial<T>}
+ */
+function checked(options) {
+  if (options !== undefined && typeof options !== "object") {
+    throw new TypeError(`ottla: options are an object with named fields, and not ${String(options)}`);
+  }
+  return options ?? {};
+}
+
+/** @param {{timeoutMs?: number} | undefined} wait */
+const withTimeout = (wait) => ({ ...checked(wait), timeoutMs: wait?.timeoutMs ?? 30_000 });
+
 /** @type {typeof import("./index").start} */
-async function start({ nodes = 1, settings = {}, apply, secure, port, advertise, timeoutMs = 60_000 } = {}) {
+async function start(options) {
+  const { nodes = 1, settings = {}, apply, secure, port, advertise, timeoutMs = 60_000, ...others } = checked(options);
+  if (Object.keys(others).length > 0) {
+    throw new TypeError(`ottla: start: unknown option ${Object.keys(others).join(", ")}`);
+  }
   const args = ["serve", "--throwaway", `--nodes=${nodes}`];
   const env = { ...process.env };
   for (const [number, [key, value]] of Object.entries(settings).entries()) {
@@ -212,20 +232,20 @@ async function start({ nodes = 1, settings = {}, apply, secure, port, advertise,
     security,
     kill: async (id) => void (await server.command("kill", { node: Number(id) })),
     restart: async (id) => void (await server.command("restart", { node: Number(id) })),
-    fail: (request, options) => server.fault("fail", { request, ...options }),
-    delay: (request, options) => server.fault("delay", { request, ...options }),
-    loseResponse: (request, scope) => server.fault("lose_response", { request, ...scope }),
-    disconnect: (request, scope) => server.fault("disconnect", { request, ...scope }),
+    fail: async (request, scope) => server.fault("fail", { request, ...checked(scope) }),
+    delay: async (request, scope) => server.fault("delay", { request, ...checked(scope) }),
+    loseResponse: async (request, scope) => server.fault("lose_response", { request, ...checked(scope) }),
+    disconnect: async (request, scope) => server.fault("disconnect", { request, ...checked(scope) }),
     pause: (node) => server.fault("pause", { node }),
     cut: (node, other) => server.fault("cut", { node, other }),
-    moveLeader: async (topic, options) => (await server.command("move_leader", { topic, ...options })).node,
-    moveCoordinator: async (options) => (await server.command("move_coordinator", { ...options })).node,
+    moveLeader: async (topic, move) => (await server.command("move_leader", { topic, ...checked(move) })).node,
+    moveCoordinator: async (move) => (await server.command("move_coordinator", checked(move))).node,
     rebalance: async (group) => void (await server.command("rebalance", { group })),
     fence: async (transactionalId) => void (await server.command("fence", { transactionalId })),
-    records: async (topic, { timeoutMs = 30_000, ...options } = {}) =>
-      (await server.command("records", { topic, timeoutMs, ...options })).records.map(decodeRecord),
-    awaitCaughtUp: async (group, { timeoutMs = 30_000 } = {}) =>
-      void (await server.command("await_caught_up", { group, timeoutMs })),
+    records: async (topic, wait) =>
+      (await server.command("records", { topic, ...withTimeout(wait) })).records.map(decodeRecord),
+    awaitCaughtUp: async (group, wait) =>
+      void (await server.command("await_caught_up", { group, ...withTimeout(wait) })),
     reset: async () => void (await server.command("reset")),
     stop: () => server.stop(),
     [Symbol.asyncDispose]: () => server.stop(),

@@ -172,7 +172,7 @@ func testWheel(t *testing.T, wheel string) {
 	a.run(pythonEnvironment)
 	a.passes(t, commands, `= 1 passed`)
 	a.passes(t, fmt.Sprintf("pytest -n %d --dist each test_orders.py", workers), fmt.Sprintf(`= %d passed`, workers))
-	a.passes(t, "pytest --strict-markers -W error test_package.py", `= 3 passed`)
+	a.passes(t, "pytest --strict-markers -W error test_package.py", `= 4 passed`)
 	a.survivesKills(t, "pytest test_package.py -k killed")
 	t.Run("verbs", func(t *testing.T) { testWheelVerbs(t, wheel) })
 }

@@ -12,7 +12,7 @@ import (
 func testWheelVerbs(t *testing.T, wheel string) {
 	a := newApplication(t, wheel)
 	a.run(pythonEnvironment + " ./ottla-*.whl")
-	a.passes(t, "pytest test_faults.py", `= 19 passed`)
+	a.passes(t, "pytest test_faults.py", `= 20 passed`)
 	a.passes(t, fmt.Sprintf("pytest -n %d test_many.py", workers), `= 200 passed`)
 
 	a.write("test_marker.py", "import pytest\n@pytest.mark.ottla(secure=True)\ndef test_marker(kafka): pass\n")
@@ -46,7 +46,7 @@ func testNPMVerbs(t *testing.T, tarball string) {
 	a := newApplication(t, tarball)
 	a.write("package.json", "{}")
 	a.run("npm install ./ottla_*.npm.tgz kafkajs@2.2.4 bun@1.5.0 jest@30.5.2 vitest@5.1.2")
-	a.passes(t, "node --test faults.test.mjs", `pass 18\n`)
+	a.passes(t, "node --test faults.test.mjs", `pass 19\n`)
 	a.run(fmt.Sprintf("for i in $(seq %d); do cp many.test.mjs worker$i.mjs; done", workers))
 	a.passes(t, fmt.Sprintf("node --test --test-concurrency=%d worker*.mjs", workers), `pass 200\n`)
 

@@ -71,14 +71,14 @@ echo "topics: [{name: t, replication-factor: 3}]" > three.yaml
 for flags in '--data full' '--nodes 3 --data full' '--join 127.0.0.1:1' '--set log.dirs=real' '--nodes 3 --listen :0' \
   '--nodes 3 --set num.partitions=x' '--set ottla.storage.url=file:///real' '--apply three.yaml' \
   '--nodes 3 --advertise a:1' '--nodes 1 --secure --set listeners=A://:1' '--secure' '--nodes 3 --port 65534' \
-  '--nodes 4' '--throwaway-member 1 --data full/node'; do
+  '--nodes 4' '--set broker.rack=${env:KAFKA_RACK}' '--throwaway-member 1 --data full/node'; do
   if ottla serve --throwaway $flags 2>&1; then exit 1; fi
 done
 test -e full/data -a -z "$(ls tmp)"`, "full is not empty", "--join cannot be used with --throwaway",
 		"remove the setting log.dirs", "--listen cannot be used with --nodes", "num.partitions",
 		"remove the setting ottla.storage.url", "needs more nodes", "only for the nodes that --nodes starts",
 		"invalid --nodes 4: use 1 to 3", "one address for each node", "remove the setting listeners",
-		"need --throwaway and --nodes", "use 1 to 65533")
+		"need --throwaway and --nodes", "use 1 to 65533", "ignores the variables KAFKA_*")
 }
 
 func TestAThrowawayNodeRemovesTheDirectoryOfAKilledOne(t *testing.T) {

@@ -46,6 +46,11 @@ func Properties(given map[string]string) (map[string]string, error) {
 			return nil, fmt.Errorf("--throwaway has its own directory, cluster and store, so remove the setting %s", name)
 		}
 	}
+	for name, value := range given {
+		if strings.Contains(value, "${env:KAFKA_") || strings.Contains(value, "${env:OTTLA_") { // see ClearEnvironment
+			return nil, fmt.Errorf("%s: --throwaway ignores the variables KAFKA_* and OTTLA_*; use another name", name)
+		}
+	}
 	all := maps.Clone(defaults)
 	maps.Copy(all, given)
 	return all, nil

@@ -137,7 +137,7 @@ class Cluster:
         if advertise is not None:
             command.append(f"--advertise={advertise if isinstance(advertise, str) else ','.join(advertise)}")
         self._timeout = timeout
-        self._unanswered = 1  # the start, and later the commands whose answers have not been read
+        self._unanswered = deque([timeout])  # the timeouts of the start or the commands whose answers are unread
         self._lock = threading.Lock()  # pairs each command with its answer
         self._answers: queue.Queue[bytes] = queue.Queue()
         self._warnings: deque[str] = deque(maxlen=20)
@@ -150,7 +150,7 @@ class Cluster:
         for reader in self._readers:
             reader.start()
         try:
-            ready = self._answer("start", timeout)
+            ready = self._answer("start")
         except BaseException:  # such as KeyboardInterrupt
             self.close()
             raise
@@ -271,22 +271,23 @@ class Cluster:
             with contextlib.suppress(BrokenPipeError):  # _answer reports how the process ended
                 self._stdin().write(f"{line}\n".encode())
                 self._stdin().flush()
-            self._unanswered += 1
+            self._unanswered.append(self._timeout + fields.get("timeout_ms", 0) / 1000)
             # A test that was interrupted, as by pytest-timeout, has left its answer. The next test skips it.
             while self._unanswered:
-                answer = self._answer(do, self._timeout + fields.get("timeout_ms", 0) / 1000)
+                answer = self._answer(do)
         if "error" in answer:
             raise OttlaError(f"ottla: {do}: {answer['error']}")
         return answer
 
-    def _answer(self, action: str, timeout: float) -> dict[str, Any]:
+    def _answer(self, action: str) -> dict[str, Any]:
         """Return the next answer. Without one, stop the cluster."""
+        timeout = self._unanswered[0]
         try:
             line = self._answers.get(timeout=timeout)
         except queue.Empty:
             line = None
         if line:
-            self._unanswered -= 1
+            self._unanswered.popleft()
             answer: dict[str, Any] = json.loads(line)
             return answer
         self.close()

@@ -3,6 +3,7 @@
 from __future__ import annotations  # pytest 6 lacks some of the types
 
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 
@@ -15,8 +16,12 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def _start(nodes: int, request: pytest.FixtureRequest) -> Cluster:
-    marker = request.node.get_closest_marker("ottla")
-    return Cluster(nodes, *marker.args, **marker.kwargs) if marker else Cluster(nodes)
+    options: dict[str, Any] = {"nodes": nodes}
+    for marker in reversed(list(request.node.iter_markers("ottla"))):  # a test's marker adds to its class's
+        if marker.args:
+            pytest.fail("the marker ottla takes only named options, such as nodes=2", pytrace=False)
+        options.update(marker.kwargs)
+    return Cluster(**options)
 
 
 @pytest.fixture

@@ -224,3 +224,13 @@ test("a port and an advertised address", async () => {
   const admin = await connected(kafka({ brokers: [`127.0.0.1:${port}`] }).admin());
   assert.deepEqual((await admin.describeCluster()).brokers, [{ nodeId: 1, host: "localhost", port }]);
 });
+
+test("options that would be dropped are refused", async () => {
+  // @ts-expect-error
+  await assert.rejects(start({ secured: true }), /unknown option secured/);
+  // @ts-expect-error
+  await assert.rejects(cluster.moveLeader("orders", 2), /options are an object/);
+  // @ts-expect-error
+  await assert.rejects(cluster.awaitCaughtUp("billing", { timeout: 1 }), /unknown field/);
+  await assert.rejects(cluster.disconnect("Produce", { topic: "" }), /is empty/);
+});

@@ -214,6 +214,15 @@ def test_interrupted_command_leaves_the_cluster_usable(kafka: Cluster) -> None:
     assert kafka.records("applied") == []
 
 
+def test_interrupted_wait_may_be_longer_than_the_next_commands_timeout() -> None:
+    with Cluster(timeout=5) as kafka:
+        threading.Timer(0.2, signal.pthread_kill, [threading.get_ident(), signal.SIGINT]).start()
+        with pytest.raises(KeyboardInterrupt):
+            kafka.records("orders", 1, timeout=7)
+        kafka.reset()
+        assert kafka.data.exists()
+
+
 def test_secured_cluster_needs_its_settings() -> None:
     with Cluster(3, secure=True) as kafka:
         assert kafka.security

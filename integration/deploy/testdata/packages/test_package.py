@@ -28,6 +28,14 @@ def test_options_reach_the_node(kafka_broker: Cluster) -> None:
         assert b"ottla_" in response.read()
 
 
+@pytest.mark.ottla(secure=True)
+class TestMarkers:
+    @pytest.mark.ottla(nodes=2)
+    def test_options_add_up(self, kafka_broker: Cluster) -> None:
+        assert kafka_broker.security is not None
+        assert len(kafka_broker.nodes) == 2
+
+
 def test_kill_restart_and_close() -> None:
     with Cluster() as cluster:
         assert cluster.data.exists()
