@@ -132,5 +132,6 @@ func refusalText(topic string, err error) string {
 		return ""
 	}
 	return fmt.Sprintf("the broker refused a record: a topic that validates schemas needs --schema %s-value or "+
-		"--key-schema %[1]s-key, and a compacted topic needs keys", topic)
+		"--key-schema %[1]s-key, a compacted topic needs keys, and one that was just repartitioned needs each key in "+
+		"its new partition, where \"ottla topic copy --partitioner\" puts it", topic)
 }

@@ -188,8 +188,15 @@ const keyCheckTime = 30 * time.Minute
 
 // keyCheck is for a topic that takes the name of another one now.
 func (d *decision) keyCheck(kind partitioner.Kind, former, t *image.Topic) *topicrestore.KeyCheck {
+	numbers := []int{len(former.Partitions)}
+	for _, id := range []protocol.TopicID{former.ID, t.ID} {
+		if earlier := d.view.KeyCheck(id); earlier != nil && d.now.UnixMilli() < earlier.UntilMs {
+			numbers = append(numbers, earlier.Former...)
+		}
+	}
+	slices.Sort(numbers)
 	return &topicrestore.KeyCheck{
-		Partitioner: kind, Former: len(former.Partitions), Partitions: len(t.Partitions),
+		Partitioner: kind, Former: slices.Compact(numbers), Partitions: len(t.Partitions),
 		UntilMs: d.now.Add(keyCheckTime).UnixMilli(),
 	}
 }

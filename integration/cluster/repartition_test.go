@@ -410,6 +410,7 @@ func TestAProducerThatKnowsTheFormerNumberOfPartitionsCannotMisplaceAKey(t *test
 			return stored
 		}
 		r.createTopic("t", 3)
+		r.expectFinish(r.copyTo(4), topicrestore.Finish{}, "")
 		r.expectFinish(r.copyTo(5), topicrestore.Finish{}, "")
 		r.restart(0)
 		stored := slices.Concat(produceBy(3), produceBy(5))
@@ -417,7 +418,7 @@ func TestAProducerThatKnowsTheFormerNumberOfPartitionsCannotMisplaceAKey(t *test
 		r.expectPlaced(5, stored...)
 		same(t, "some keys are refused, and some have not moved", len(stored) > 12 && len(stored) < 24, true)
 
-		r.swap(replacing)
+		r.swap(replacing) // to the oldest topic
 		r.expectPlaced(3, produceBy(5)...)
 		before := len(produceBy(5))
 		time.Sleep(31 * time.Minute)

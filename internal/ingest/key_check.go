@@ -4,6 +4,7 @@ package ingest
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"ottla/controller/image"
@@ -39,9 +40,9 @@ type keyChecker struct {
 // Check implements batch.Checker.
 func (c *keyChecker) Check(key, value []byte, headers batch.Headers) error {
 	if c.isPlacedByFormerNumber(key) {
-		const rule = "the producer places keys by the topic's former number of partitions"
-		return &protocol.RuleError{Rule: rule, Err: fmt.Errorf("%s, %d, but the topic was repartitioned to %d; "+
-			"restart the producer", rule, c.Former, c.Partitions)}
+		const rule = "the topic was just repartitioned, and the key belongs in another partition"
+		return &protocol.RuleError{Rule: rule, Err: fmt.Errorf("%s; restart the producer, so that it learns of the %d "+
+			"partitions, and check that it places keys as the partitioner %s does", rule, c.Partitions, c.Partitioner)}
 	}
 	if c.next == nil {
 		return nil
@@ -51,6 +52,8 @@ func (c *keyChecker) Check(key, value []byte, headers batch.Headers) error {
 
 func (c *keyChecker) isPlacedByFormerNumber(key []byte) bool {
 	kind := c.Partitioner
-	return kind.Places(key) && kind.Partition(key, c.Partitions) != c.partition &&
-		kind.Partition(key, c.Former) == c.partition
+	if !kind.Places(key) || kind.Partition(key, c.Partitions) == c.partition {
+		return false
+	}
+	return slices.ContainsFunc(c.Former, func(former int) bool { return kind.Partition(key, former) == c.partition })
 }

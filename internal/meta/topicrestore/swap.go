@@ -82,7 +82,7 @@ type Return struct {
 // KeyCheck says which keys a topic refuses, because their producer still knows the name's former number of partitions.
 type KeyCheck struct {
 	Partitioner partitioner.Kind `json:"partitioner"`
-	Former      int              `json:"former"`
+	Former      []int            `json:"former"` // several after one repartition soon after another
 	Partitions  int              `json:"partitions"`
 	UntilMs     int64            `json:"until_ms"`
 }
