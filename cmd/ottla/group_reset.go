@@ -80,7 +80,7 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 		if err != nil {
 			return err
 		}
-		if len(plan.Before) == 0 {
+		if len(plan.Before) == 0 && plan.Members == 0 {
 			warnf(c, `group %s had no committed offsets; if it is not new, check its name with "ottla group list"`,
 				cell(group))
 		}
@@ -121,12 +121,12 @@ func applyReset(c *cobra.Command, cl *kgo.Client, group string, plan groupadmin.
 	return err
 }
 
-// uncommittedFlag says where a running group goes on in the partitions in which it has never committed.
+// uncommittedFlag says where a running group goes on in the partitions in which it has no valid offset.
 type uncommittedFlag struct{ position string }
 
 func (f *uncommittedFlag) flag(c *cobra.Command) {
 	c.Flags().StringVar(&f.position, "uncommitted", "",
-		"the `POSITION` for partitions in which a running group has never committed: start, end or @TIME")
+		"the `POSITION` for partitions in which a running group has no valid offset: start, end or @TIME")
 }
 
 // place refuses a plan that needs the flag. A dry run only says so.
@@ -143,7 +143,7 @@ func (f *uncommittedFlag) place(
 	if !plan.Uncommitted.IsInDoubt() {
 		return nil
 	}
-	err := fmt.Errorf("group %s has never committed in %s, so its members could skip records there when they "+
+	err := fmt.Errorf("group %s has no valid offset in %s, so its members could skip records there when they "+
 		"rejoin; nothing was changed. Add --uncommitted start if they read from the earliest offset. If they "+
 		"began at the latest one, give the time when they were started, such as --uncommitted @2h",
 		cell(group), plan.Uncommitted.Partitions())

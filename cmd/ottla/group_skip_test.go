@@ -225,20 +225,33 @@ func TestAResetLosesNothingWhereARunningGroupHasNeverCommitted(t *testing.T) {
 			b.says(t, "", "topic create refunds -p 2")
 			b.says(t, "poison\n", "produce orders")
 			b.says(t, "x\ny\n", "produce refunds --partition 1")
+			b.says(t, "", "group reset billing --offsets refunds:0=0")
+			b.says(t, "trimmed\n", "produce refunds --partition 0")
+			b.says(t, "", "topic trim refunds --partition 0 --all --yes")
 			b.says(t, "", "group reset billing --topic orders --to start")
 			retryPoison(t, b.address, append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))...)("poison")
 
 			const skip = "group skip billing --topic=orders --partition=0 --offset=0"
-			b.failsWith(t, skip, "has never committed in refunds-1,")
-			b.failsWith(t, "group reset billing --topic orders --to end --yes", "has never committed in refunds-1,")
+			b.failsWith(t, skip, "has no valid offset in refunds-1,")
+			b.failsWith(t, "group reset billing --topic orders --to end --yes", "has no valid offset in refunds-1,")
 			b.says(t, "", skip+" --dry-run", "Would skip", "Add --uncommitted start")
 			const page = "/console/group/skip?name=billing&topic=orders&partition=0&offset=0"
 			_, question := n.browse(t, page, url.Values{"offset": {"0"}})
 			if !strings.Contains(question, "2 records left") {
 				t.Errorf("the console asks: %s", question)
 			}
+			b.failsWith(t, "group reset billing --offsets orders:0=none --yes", "no valid offset in orders-0")
 			b.says(t, "", skip+" --uncommitted -1", "Skipped", "1 record left to read")
-			b.says(t, "", "group describe billing", "orders 0 1 1 0", "refunds 0 0 0 0", "refunds 1 1 2 1")
+			b.says(t, "", "group describe billing", "orders 0 1 1 0", "refunds 0 1 1 0", "refunds 1 1 2 1")
 		})
 	}
+}
+
+func TestTheUndoOfAFirstSkipGoesBackToTheRecord(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	b.produceAged(t, "orders")
+	b.says(t, "", "topic create other")
+	b.says(t, "", "group reset billing --topic other --to start")
+	b.says(t, "", "group skip billing --topic orders --partition 0 --offset 0", "--offsets orders:0=0")
 }

@@ -207,7 +207,7 @@ func (r *request) rememberUndo(group string, plan groupadmin.ResetPlan) string {
 	return link("/console/group", "name", group, "undo", key.token)
 }
 
-// askAbout adds the records that a running group gets because it has never committed in their partitions.
+// askAbout adds the records that a running group gets because it has no valid offset in their partitions.
 func (c *confirmation) askAbout(u groupadmin.Uncommitted) {
 	if u.IsInDoubt() {
 		c.Details = append(c.Details, u.Outcome()+" If its consumers began at the end, that includes records from "+

@@ -31,23 +31,28 @@ type ResetPlan struct {
 	Members int
 	// NeverJoined says that the group exists, but no consumer has joined it.
 	NeverJoined bool
-	// Uncommitted has the offsets for the other partitions of a running group that has never committed there.
+	// Uncommitted has the offsets for the other partitions of a running group that has no valid offset there.
 	Uncommitted Uncommitted
 
 	exists bool
-	reads  []string // the topics of members that may have auto.offset.reset=latest
+	// skippedFrom is set by a skip in a partition without a committed offset. Its undo goes back there.
+	skippedFrom *int64
+	reads       []string // the topics of members that may have auto.offset.reset=latest
 }
 
 // Disruption says what the reset does to a running group, by the offsets that it has now.
 func (p ResetPlan) Disruption() string {
 	var again, skipped int64
+	var uncounted string
 	p.After.Each(func(o kadm.Offset) {
-		if before, found := p.Before.Lookup(o.Topic, o.Partition); found && before.At >= 0 && o.At >= 0 {
-			again, skipped = again+max(before.At-o.At, 0), skipped+max(o.At-before.At, 0)
+		if before := p.committed(o); before >= 0 && o.At >= 0 {
+			again, skipped = again+max(before-o.At, 0), skipped+max(o.At-before, 0)
+		} else {
+			uncounted = ", and an unknown number where it has no committed offset"
 		}
 	})
-	return fmt.Sprintf("the group is running with %s; it will read %s again, and skip %d",
-		admin.Quantity(p.Members, "member"), admin.Quantity(int(again), "record"), skipped)
+	return fmt.Sprintf("the group is running with %s; it will read %s again, and skip %d%s",
+		admin.Quantity(p.Members, "member"), admin.Quantity(int(again), "record"), skipped, uncounted)
 }
 
 // Reach says which consumers the reset reaches.
@@ -234,12 +239,16 @@ func (p ResetPlan) request(group string) *kmsg.OffsetCommitRequest {
 	req.Group = group
 	req.UnknownTags.Set(offsetreset.Tag, nil)
 	index := map[string]int{}
-	for _, o := range slices.Concat(p.After.Sorted(), p.Uncommitted.offsets.Sorted()) {
+	isReset := func(o kadm.Offset) bool {
+		_, found := p.After.Lookup(o.Topic, o.Partition)
+		return found
+	}
+	for _, o := range slices.Concat(p.After.Sorted(), slices.DeleteFunc(p.Uncommitted.offsets.Sorted(), isReset)) {
 		partition := kmsg.NewOffsetCommitRequestTopicPartition()
 		partition.Partition, partition.Offset = o.Partition, o.At
 		partition.LeaderEpoch, partition.Metadata = o.LeaderEpoch, &o.Metadata
-		if _, isFirst := p.Uncommitted.offsets.Lookup(o.Topic, o.Partition); isFirst {
-			offsetreset.SetInt64(&partition.UnknownTags, offsetreset.ExpectedTag, -1)
+		if !isReset(o) { // a member may commit there meanwhile
+			offsetreset.SetInt64(&partition.UnknownTags, offsetreset.ExpectedTag, p.committed(o))
 		}
 		if _, found := index[o.Topic]; !found {
 			index[o.Topic] = len(req.Topics)
@@ -249,6 +258,14 @@ func (p ResetPlan) request(group string) *kmsg.OffsetCommitRequest {
 		t.Partitions = append(t.Partitions, partition)
 	}
 	return req
+}
+
+// committed returns the group's offset in the partition of o before the reset, or -1.
+func (p ResetPlan) committed(o kadm.Offset) int64 {
+	if before, found := p.Before.Lookup(o.Topic, o.Partition); found {
+		return before.At
+	}
+	return -1
 }
 
 // needsRead names the right that a denied request lacks.

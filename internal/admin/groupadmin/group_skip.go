@@ -72,6 +72,9 @@ func PlanSkip(
 			"compacted, or is a transaction marker; nothing was skipped", tp, offset)
 	}
 	p.First = NextRecord(ctx, cl, tp, max(p.Committed, log.Next), offset)
+	if p.Committed < 0 {
+		p.skippedFrom = new(p.First)
+	}
 	// Kafka Streams keeps its stream time in the metadata.
 	p.After.Add(kadm.Offset{
 		Topic: tp.Topic, Partition: tp.Partition, At: offset + 1, LeaderEpoch: -1, Metadata: before.Metadata,

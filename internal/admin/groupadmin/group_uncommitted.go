@@ -4,6 +4,7 @@ package groupadmin
 // with auto.offset.reset=latest they would then start at the end wherever the group has no offset.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
@@ -19,8 +19,8 @@ import (
 
 var logStart = admin.Position{Text: "start"}
 
-// Uncommitted has a first offset for each partition that a running group reads, and in which neither the group nor the
-// reset has one.
+// Uncommitted has a first offset for each partition that a running group reads, and in which it would have none after
+// the reset, or one below the log start.
 type Uncommitted struct {
 	offsets     kadm.Offsets
 	withRecords []string // the names of the partitions that are not empty
@@ -35,39 +35,51 @@ func (u Uncommitted) Partitions() string { return admin.Abbreviate(u.withRecords
 
 // Outcome says in a sentence what the offsets that are in doubt mean for the group.
 func (u Uncommitted) Outcome() string {
-	return fmt.Sprintf("The group has never committed in %s, and goes on there with %s left to read.",
+	return fmt.Sprintf("The group has no valid offset in %s, and goes on there with %s left to read.",
 		u.Partitions(), admin.Quantity(int(u.records), "record"))
 }
 
 // PlaceUncommitted sets Uncommitted to a position. A new plan has it at the start, which skips nothing.
 func (p *ResetPlan) PlaceUncommitted(ctx context.Context, cl *kgo.Client, at admin.Position) error {
+	placed := p.Uncommitted.offsets
 	p.Uncommitted = Uncommitted{}
 	topics := slices.Compact(slices.Sorted(slices.Values(p.reads)))
 	if len(topics) == 0 {
 		return nil
 	}
 	adm := kadm.NewClient(cl)
-	described, err := adm.ListTopics(ctx, topics...)
-	if err != nil {
-		return admin.Cannot("describe the group's topics", err, "")
+	described, describeErr := adm.ListTopics(ctx, topics...)
+	starts, err := adm.ListStartOffsets(ctx, topics...)
+	if _, isPartial := errors.AsType[*kadm.ShardErrors](err); isPartial {
+		err = nil // a broker that is down matters only for a partition without an offset, and add then fails
 	}
-	for _, t := range described.Sorted() {
-		if errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
-			continue // the members wait for it
-		}
-		if t.Err != nil {
-			return admin.ToDescribe.Topic(t.Topic).Cannot("check the group's offsets in topic", t.Err, "")
-		}
-		partitions := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Partitions)), func(partition int32) bool {
-			before, found := p.Before.Lookup(t.Topic, partition)
-			_, isReset := p.After.Lookup(t.Topic, partition)
-			return isReset || (found && before.At >= 0)
+	if err := cmp.Or(describeErr, err); err != nil {
+		return admin.ToDescribe.Topic(topics...).Cannot("check the group's offsets in topic", err, "")
+	}
+	for _, t := range described.Sorted() { // one that does not exist has no partitions
+		partitions := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Partitions)), func(n int32) bool {
+			_, wasPlaced := placed.Lookup(t.Topic, n)
+			return !wasPlaced && p.hasOffset(t.Topic, n, starts[t.Topic][n].Offset)
 		})
 		if err := p.Uncommitted.add(ctx, adm, t.Topic, partitions, at); err != nil {
 			return err
 		}
 	}
+	p.Uncommitted.offsets.Each(func(o kadm.Offset) {
+		if _, isRemoved := p.After.Lookup(o.Topic, o.Partition); isRemoved {
+			p.After[o.Topic][o.Partition] = o
+		}
+	})
 	return nil
+}
+
+// hasOffset reports whether the group has an offset after the reset, so that auto.offset.reset does not apply.
+func (p *ResetPlan) hasOffset(topic string, partition int32, logStartOffset int64) bool {
+	if after, isReset := p.After.Lookup(topic, partition); isReset {
+		return after.At >= 0
+	}
+	before, found := p.Before.Lookup(topic, partition)
+	return found && before.At >= max(logStartOffset, 0)
 }
 
 func (u *Uncommitted) add(

@@ -19,6 +19,9 @@ const maxListBytes = 800
 func (p ResetPlan) Undo() (lists []string) {
 	for _, o := range p.After.Sorted() {
 		entry := fmt.Sprintf("%d=none", o.Partition)
+		if p.skippedFrom != nil {
+			entry = fmt.Sprintf("%d=%d", o.Partition, *p.skippedFrom)
+		}
 		if before, found := p.Before.Lookup(o.Topic, o.Partition); found && before.At >= 0 {
 			entry = fmt.Sprintf("%d=%d", o.Partition, before.At)
 			if before.Metadata != "" { // Kafka Streams keeps its stream time there
