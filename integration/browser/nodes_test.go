@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/process"
@@ -51,6 +52,21 @@ func TestANodeIsFilledDrainedAndRemoved(t *testing.T) {
 		drainAndUndo(b, id)
 		decommission(b, id)
 		c.run(t, "topic", "delete", "heavy")
+		c.awaitPreferredLeaders(t)
+	})
+}
+
+// awaitPreferredLeaders keeps the later tests from a coordinator's move, which outdates the forms of its groups.
+func (c *cluster) awaitPreferredLeaders(t *testing.T) {
+	adm := kadm.NewClient(c.client(t))
+	eventually(t, func() error {
+		topics, err := adm.ListTopicsWithInternal(t.Context())
+		topics.EachPartition(func(p kadm.PartitionDetail) {
+			if len(p.Replicas) > 0 && p.Leader != p.Replicas[0] {
+				err = fmt.Errorf("node %d leads %s-%d, whose replicas are %v", p.Leader, p.Topic, p.Partition, p.Replicas)
+			}
+		})
+		return err
 	})
 }
 
