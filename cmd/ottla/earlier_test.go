@@ -66,3 +66,17 @@ func TestTheConsoleMentionsAnEarlierTopicOfTheName(t *testing.T) {
 		}
 	}
 }
+
+func TestTheNoteGivesACommandThatRestoresTheTopic(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	for _, record := range []string{"first\n", "second\n"} {
+		b.says(t, record, "produce orders")
+		b.says(t, "", "topic delete orders")
+	}
+	note := b.says(t, "", "topic create orders", "add --merge, --replace or --as")
+	_, quoted, _ := strings.Cut(note, `"ottla `)
+	command, _, _ := strings.Cut(quoted, `"`)
+	b.says(t, "", command+" --replace")
+	b.says(t, "", "consume orders --exit-at-end", "second")
+}

@@ -200,7 +200,7 @@ func (p *planner) replanReplicas(ctx context.Context, t *topic) (*clusteradmin.R
 }
 
 // keptInTrash names no time, because the same file may change ottla.trash.ms.
-const keptInTrash = `"ottla topic restore" brings it back within ottla.trash.ms`
+const keptInTrash = `"ottla topic restore" brings it back within ottla.trash.ms, with --id if several had its name`
 
 func (p *planner) planTopicDeletions(ctx context.Context, names []string) {
 	if len(names) == 0 {

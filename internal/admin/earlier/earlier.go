@@ -15,6 +15,9 @@ import (
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/base/async"
+	"ottla/internal/meta/topicrestore"
+	"ottla/internal/meta/trash"
+	"ottla/protocol"
 )
 
 // patience is all that a slow quorum or store may delay the caller's own work.
@@ -34,15 +37,15 @@ func Notes(ctx context.Context, cl *kgo.Client, names ...string) map[string]stri
 	if errors.Is(err, trashadmin.ErrNoTrash) {
 		return nil
 	}
-	deleted := map[string]time.Time{}
+	deleted := map[string]trash.Entry{}
 	for _, e := range trashed.Topics { // the newest comes last
 		if !e.Repartitioned {
-			deleted[e.Name] = time.UnixMilli(e.DeletedMs)
+			deleted[e.Name] = e
 		}
 	}
 	notes, unknown := map[string]string{}, unknownNames(ctx, cl, names)
 	for _, name := range names {
-		at, inTrash := deleted[name]
+		e, inTrash := deleted[name]
 		if !inTrash {
 			continue
 		}
@@ -50,16 +53,21 @@ func Notes(ctx context.Context, cl *kgo.Client, names ...string) map[string]stri
 		if unknown[name] {
 			which = "an earlier"
 		}
-		notes[name] = fmt.Sprintf("the trash has %s topic %s, deleted at %s", which, name, admin.FormatMoment(at))
+		notes[name] = fmt.Sprintf("the trash has %s topic %s, deleted at %s; %s", which, name,
+			admin.FormatMoment(time.UnixMilli(e.DeletedMs)), howToRestore(name, e.ID))
 		delete(unknown, name)
 	}
-	for name, at := range lastInBackup(ctx, cl, unknown) {
-		notes[name] = fmt.Sprintf("the backup has an earlier topic %s, as of %s", name, admin.FormatMoment(at))
-	}
-	for name := range notes {
-		notes[name] += fmt.Sprintf(`; "ottla topic restore %s" brings it back`, admin.ShellName(name))
+	for name, t := range lastInBackup(ctx, cl, unknown) {
+		notes[name] = fmt.Sprintf("the backup has an earlier topic %s, as of %s; %s", name, admin.FormatMoment(t.Last),
+			howToRestore(name, t.ID))
 	}
 	return notes
+}
+
+// howToRestore also holds if several topics have had the name, or the caller is about to take it.
+func howToRestore(name string, id protocol.TopicID) string {
+	return fmt.Sprintf(`"ottla topic restore %s" brings it back %s`, admin.ShellName(name, "--id="+id.String()),
+		topicrestore.IfNameTaken)
 }
 
 // unknownNames returns the names that no topic has.
@@ -80,8 +88,8 @@ func unknownNames(ctx context.Context, cl *kgo.Client, names []string) map[strin
 	return unknown
 }
 
-// lastInBackup returns, for the names that the backup has, the newest moment with a topic of that name.
-func lastInBackup(ctx context.Context, cl *kgo.Client, names map[string]bool) map[string]time.Time {
+// lastInBackup returns, for the names that the backup has, the newest topic of that name.
+func lastInBackup(ctx context.Context, cl *kgo.Client, names map[string]bool) map[string]topicrestore.Lifetime {
 	if len(names) == 0 {
 		return nil
 	}
@@ -89,10 +97,10 @@ func lastInBackup(ctx context.Context, cl *kgo.Client, names map[string]bool) ma
 	if err != nil {
 		return nil
 	}
-	last := map[string]time.Time{}
+	last := map[string]topicrestore.Lifetime{}
 	for _, t := range listed.Topics {
-		if names[t.Name] && t.Last.After(last[t.Name]) {
-			last[t.Name] = t.Last
+		if names[t.Name] && t.Last.After(last[t.Name].Last) {
+			last[t.Name] = t
 		}
 	}
 	return last

@@ -10,6 +10,9 @@ import (
 // AutoCreatedTag is the empty tagged field of a CreateTopics request with which a broker creates topics on first use.
 const AutoCreatedTag = 10_092
 
+// IfNameTaken follows advice to restore a topic.
+const IfNameTaken = "(if the name is taken by then, add --merge, --replace or --as)"
+
 // Displacement says what a restore does with a live topic that has the wanted name. With neither field set, it merges
 // a topic that was created automatically, and refuses any other.
 type Displacement struct {

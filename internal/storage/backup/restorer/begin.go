@@ -229,7 +229,7 @@ func (s *service) caveats(m *moment, plan *topicrestore.Begin) (lines []string) 
 	}
 	if t := s.Image().WithTrash().TopicByID(plan.Origin.ID); t != nil && t.Trashed != nil {
 		lines = append(lines, fmt.Sprintf("the original is in the trash; `ottla topic restore %s --id=%s` brings it "+
-			"back with its latest records", plan.Origin.Topic, t.ID))
+			"back with its latest records %s", plan.Origin.Topic, t.ID, topicrestore.IfNameTaken))
 	}
 	if plan.Name == plan.Origin.Topic && m.image.ACLDigest(plan.Name) != s.Image().ACLDigest(plan.Name) {
 		lines = append(lines, "other ACLs apply to the name than at that moment; check them with `ottla acl list`")
