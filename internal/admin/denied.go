@@ -102,7 +102,11 @@ func (k deniedKind) explain(operations string, names []string) *BrokerError {
 	} else if len(names) == 0 {
 		subject, allow.Args = "a "+k.noun+" that the broker does not name", []string{operations, k.prefix + "/NAME"}
 	}
-	text := fmt.Sprintf("no ACL allows you that on %s, or one denies it; an administrator can %s", subject, allow)
+	grantor := "an administrator"
+	if k.prefix != "cluster" { // the broker does not tell an outsider whether the resource is a team's
+		grantor += " or, in a team, an owner"
+	}
+	text := fmt.Sprintf("no ACL allows you that on %s, or one denies it; %s can %s", subject, grantor, allow)
 	if k.prefix == "cluster" && slices.Contains(strings.Split(operations, ","), "alter") {
 		text += ", which also lets you change all ACLs and users"
 	}
