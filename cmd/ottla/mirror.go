@@ -170,7 +170,7 @@ queues and ACLs that were copied for such topics. It does not ask for confirmati
 	}
 	c.Flags().BoolVar(&topics, "delete-topics", false, "also delete the topics here that are not promoted")
 	c.Flags().BoolVar(&force, "force", false,
-		"delete it although records or groups of promoted topics are left on the source, or consumers run here")
+		"delete it although the source is gone or has records or groups of promoted topics left, or consumers run here")
 	out.flag(c)
 	return c
 }

@@ -37,7 +37,7 @@ func TestThePlainMigrationWorksWithAnyAuthorizers(t *testing.T) {
 		case from == "none" || to == "none":
 			r.expectSameBatches("t", 0)
 		case to == "closed":
-			r.expectACLs(slices.Concat(usual, onCluster)...)
+			r.expectACLs(slices.Concat(usual, onCluster[:1])...)
 		default:
 			r.expectACLs(usual...)
 		}
@@ -52,24 +52,24 @@ func TestThePlainMigrationWorksWithAnyAuthorizers(t *testing.T) {
 func TestMirrorCopiesClusterACLsThatLockNobodyOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const on = " cluster kafka-cluster"
-		const ours, admin, creators, deny = "allow op all" + on, "allow root alter" + on, "allow * create" + on,
+		const ours, monitor, creators, deny = "allow op all" + on, "allow watch describe" + on, "allow * create" + on,
 			"deny op all" + on
 		r := newSurveyRig(t, "", "allow.everyone.if.no.acl.found=true")
-		r.addACLs(admin, creators, "allow broker cluster_action"+on)
+		r.addACLs(monitor, creators, "allow root alter"+on, "allow broker cluster_action"+on)
 		r.create()
 		r.expectACLs()
 
 		r.addACLsTo(r.target, ours)
-		r.expectFindings(r.statusAfter(5*time.Second).Warnings, "User:root may administer", "own brokers")
-		r.expectACLs(ours, admin, creators)
+		r.expectFindings(r.statusAfter(5*time.Second).Warnings, "User:root are not copied", "own brokers")
+		r.expectACLs(ours, monitor, creators)
 
 		r.addACLs(deny)
-		r.expectFindings(r.statusAfter(5*time.Second).Warnings, "may administer", "own brokers", "(2): a deny")
-		r.expectACLs(ours, admin)
+		r.expectFindings(r.statusAfter(5*time.Second).Warnings, "make administrators", "own brokers", "(2): a deny")
+		r.expectACLs(ours, monitor)
 
 		r.addACLsTo(r.target, deny)
 		time.Sleep(5 * time.Second)
-		r.expectACLs(ours, admin, creators, deny)
+		r.expectACLs(ours, monitor, creators, deny)
 	})
 }
 

@@ -236,6 +236,22 @@ func TestAMirrorIsNotDeletedWhileAGroupUsesTheSource(t *testing.T) {
 	})
 }
 
+func TestAMirrorIsNotDeletedWhileItsSourceCannotBeChecked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newMirrorRig(t, 1, 1)
+		r.source.createTopic("t", 1)
+		r.create()
+		r.must(api.Request{Op: api.Promote})
+		r.source.stopAll(0)
+		r.expectCommandRefused(api.Request{Op: api.Delete}, "unknown whether the source has records", "--force")
+		r.source.restart(0)
+		if _, err := r.source.all.admin(t).DeleteTopic(t.Context(), "t"); err != nil {
+			t.Fatal(err)
+		}
+		r.must(api.Request{Op: api.Delete})
+	})
+}
+
 func TestAGroupThatWasBehindAtAFailoverDoesNotKeepTheMirror(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newSurveyRig(t, "", "")

@@ -214,11 +214,11 @@ func TestMirrorPlanCountsAndWarns(t *testing.T) {
 		req.DryRun = true
 		plan := r.must(req).Plan
 		if len(plan.Topics) != 1 || plan.Topics[0].Records != 20 || plan.Topics[0].Bytes <= 0 || plan.Groups != 1 ||
-			plan.ACLs != 7 || !slices.Equal(plan.UsersToCreate, []string{"alice", "bob", "mirror"}) {
+			plan.ACLs != 6 || !slices.Equal(plan.UsersToCreate, []string{"bob", "mirror"}) {
 			t.Errorf("got %+v", plan)
 		}
 		r.expectFindings(plan.Warnings, "local.retention.ms=1000", "enforces none", "also match topic ours",
-			"User:alice may administer", "Group closed", "Access keys", "quotas")
+			"User:alice are not copied", "Group closed", "Access keys", "quotas")
 		r.expectTopics("ours 1")
 	})
 }

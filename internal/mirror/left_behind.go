@@ -12,6 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
@@ -96,15 +98,24 @@ func leftBehind(topics ...*state.Topic) (o promotion.Obstacles) {
 	return o
 }
 
-// checkDeletion refuses to end the only report of missing records, or the copying of offsets that still change.
+// checkDeletion refuses to end the only report of missing records, or the copying of offsets that still change. A
+// source that does not answer may have both, unless the operator has given it up or deleted the topics there.
 func (m *session) checkDeletion(ctx context.Context) ([]api.Finding, error) {
 	if len(m.promotedTopics()) == 0 {
 		return nil, nil
 	}
-	if _, err := m.findLeftBehind(ctx, sourceTimeout); err != nil && !errors.Is(err, errUnchecked) {
+	_, err := m.findLeftBehind(ctx, sourceTimeout)
+	if err != nil && !errors.Is(err, errUnchecked) {
 		return nil, err
 	}
-	left := append(leftBehind(m.promotedTopics()...).Findings(), m.groupsLeftBehind(ctx)...)
+	left := leftBehind(m.promotedTopics()...).Findings()
+	// After a forced promotion the source is given up. No offsets are copied, so a group that was behind stays so.
+	if slices.ContainsFunc(m.promotedTopics(), func(t *state.Topic) bool { return !t.Forced }) {
+		if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			left = append(left, refusal(err).Refused...)
+		}
+		left = append(left, m.groupsLeftBehind(ctx)...)
+	}
 	if len(left) == 0 {
 		return nil, nil
 	}
@@ -113,9 +124,6 @@ func (m *session) checkDeletion(ctx context.Context) ([]api.Finding, error) {
 
 // groupsLeftBehind returns the groups whose offsets are yet to be copied, and the brokers that do not tell theirs.
 func (m *session) groupsLeftBehind(ctx context.Context) []api.Finding {
-	if !slices.ContainsFunc(m.promotedTopics(), func(t *state.Topic) bool { return !t.Forced }) {
-		return nil // no offsets are copied after a forced promotion, so a group that was behind stays so
-	}
 	r := m.callAll(ctx, call{Report: true})
 	left := r.Failures
 	for _, g := range r.Report.Groups {

@@ -60,7 +60,7 @@ func endOffsets(ctx context.Context, cl *kgo.Client, m *state.Mirror, topics []*
 		}
 	}
 	ends, errs := ListOffsets(ctx, cl, same, Latest)
-	return ends, cmp.Or(failed, cmp.Or(errs...))
+	return ends, cmp.Or(cmp.Or(errs...), failed) // a deleted topic must not hide a leader that does not answer
 }
 
 // ListOffsets asks all leaders of the topics at once. It returns an error for each leader that leaves a partition

@@ -1,6 +1,7 @@
 package survey
 
-// This file keeps the source's ACLs on the cluster from locking out this cluster's operators and nodes.
+// This file keeps the source's ACLs on the cluster from locking out this cluster's operators and nodes, and from
+// adding to them.
 
 import (
 	"slices"
@@ -10,6 +11,11 @@ import (
 )
 
 func onCluster(a acl.ACL) bool { return a.Resource == protocol.ResourceCluster }
+
+// administers reports whether an ACL lets its principal change a cluster's ACLs, users or settings.
+func administers(a acl.ACL) bool {
+	return onCluster(a) && a.Permission == acl.Allow && (covers(a, protocol.OpAlter) || covers(a, protocol.OpAlterConfigs))
+}
 
 // unfiltered reports whether the mirror has no patterns, so that this cluster is to replace the source.
 func (v *view) unfiltered() bool { return v.allTopics() && v.mirror.Settings.Groups == "" }

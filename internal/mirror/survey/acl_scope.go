@@ -90,7 +90,7 @@ func (s *aclScope) selectsTopics(p acl.Pattern) bool {
 // selects reports whether an ACL concerns the selected topics and groups, or what their producers need.
 func (s *aclScope) selects(a acl.ACL) bool {
 	switch {
-	case onTokens(a):
+	case onTokens(a), administers(a):
 		return false
 	case onCluster(a):
 		return s.unfiltered() && a.Operation != protocol.OpClusterAction

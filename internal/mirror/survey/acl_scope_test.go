@@ -67,8 +67,22 @@ func TestPatternsNarrowTheACLs(t *testing.T) {
 	if got := v.scope(listed).chosen(); !slices.Equal(got, copied) {
 		t.Errorf("with patterns: got %q", got)
 	}
-	if got := testView(t, state.Settings{}, topics...).scope(listed).chosen(); len(got) != len(listed)-1 {
+	if got := testView(t, state.Settings{}, topics...).scope(listed).chosen(); len(got) != len(listed)-2 {
 		t.Errorf("without: got %q", got)
+	}
+}
+
+func TestTheSourcesAdministratorsAreNotCopied(t *testing.T) {
+	const on = " cluster kafka-cluster"
+	copied := parseACLs(t, "allow app create"+on, "allow monitor describe"+on, "deny intern alter"+on)
+	listed := append(parseACLs(t, "allow a all"+on, "allow b alter"+on, "allow c alter_configs"+on), copied...)
+	s := testView(t, state.Settings{}).scope(listed)
+	if got := s.chosen(); !slices.Equal(got, copied) {
+		t.Errorf("got %q", got)
+	}
+	s.copied = listed // by release 1.0: an upgrade must lock no operator out
+	if got := s.revoked(); len(got) > 0 {
+		t.Errorf("revoked %q", got)
 	}
 }
 

@@ -13,8 +13,7 @@ import (
 // warnings says where access here differs from that on the source.
 func (s *aclScope) warnings(listed sourceACLs, chosen []acl.ACL) (warnings findings) {
 	warnings = s.leftOut(listed, chosen)
-	administers := func(a acl.ACL) bool { return onCluster(a) && covers(a, protocol.OpAlter) }
-	if admins := principalsOf(only(acl.Allow, chosen), administers); admins != nil {
+	if admins := principalsOf(s.copied, administers); admins != nil { // release 1.0 has copied them
 		warnings.addf("", "under the copied ACLs, %s%s may administer this cluster", admins[0], andMore(len(admins)))
 	}
 	if !enforcesACLs(s.here) {
@@ -62,6 +61,8 @@ func (s *aclScope) whyLeftOut(a acl.ACL, withheld, openToAll bool) string {
 	switch {
 	case onTokens(a):
 		return "they are about delegation tokens; create here those that are needed"
+	case administers(a):
+		return "they would make administrators of this cluster; create here those that are needed"
 	case onCluster(a) && !s.unfiltered():
 		return "they are on the cluster, and the mirror selects only a part of it; create here those that are needed"
 	case withheld && openToAll:
