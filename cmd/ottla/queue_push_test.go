@@ -113,7 +113,7 @@ func TestQueuePushStopsWhenItsUserIsDeleted(t *testing.T) {
 	expect("hello 1")
 
 	b.admin("user delete hooks")
-	namesake := newQueueUser(b, "hooks")
+	namesake := newQueueUser(b, "hooks", "all group/jobs topic/jobs")
 	const cause = "User:hooks, who set the push URL, has been deleted"
 	namesake.says("queue create jobs --push-concurrency 1", "") // does not name the URL
 	b.admin("produce jobs")

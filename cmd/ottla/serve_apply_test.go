@@ -57,7 +57,7 @@ func TestServeAppliesOnASecuredNodeAndOutlivesDrift(t *testing.T) {
 		expectInOrder(t, startWith(t, n, changed), "the node keeps running", "cannot shrink")
 	}
 	expectInOrder(t, b.admin("cluster health"), "has not applied the file")
-	expectInOrder(t, startWith(t, n, strings.Replace(changed, "partitions: 3", "partitions: 4", 1)), "changes=2")
+	expectInOrder(t, startWith(t, n, strings.Replace(changed, "partitions: 3", "partitions: 4", 1)), "changes=6")
 	if health := b.admin("cluster health"); strings.Contains(health, "has not applied") {
 		t.Error(health)
 	}
@@ -104,7 +104,7 @@ func TestServeOnANewDiskBringsNoDeletedUserBack(t *testing.T) {
 	expectInOrder(t, startWith(t, n, changed), "already applied")
 	b.fails("rejected the credentials", b.as("alice", "first-secret", "topic list")...)
 	// The operator goes back to the older one.
-	expectInOrder(t, startWith(t, n, wholeFile), "changes=2")
+	expectInOrder(t, startWith(t, n, wholeFile), "changes=6") // 4 are ACLs
 }
 
 func TestNodesOfANewClusterApplyOneFileTogether(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin/accessadmin"
+	"ottla/protocol"
 )
 
 func newUser() *cobra.Command {
@@ -86,7 +87,7 @@ func newUserCreate(to *connection) *cobra.Command {
 		Short: "Create a SCRAM user",
 		Long: `Create a SCRAM user. Without --password-file, a random password is printed on standard output,
 once: the cluster stores only a salted hash. Where the cluster has an authorizer, the user can do
-nothing until "ottla acl allow" allows it.`,
+only what ACLs allow, including those that already name it: see "ottla acl list".`,
 		Example: "  ottla user create alice > alice.password\n  ottla user create bob --password-file bob.password",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -152,17 +153,28 @@ open until connections.max.reauth.ms makes them log in again. Access keys keep w
 func newUserDelete(to *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete NAME",
-		Short: "Delete a user's passwords and access keys",
-		Long: `Delete a user's passwords and access keys. The user's ACLs and quotas stay. Connections that have
-logged in with its password are closed at their next request. Its delegation tokens are deleted too,
-and the queues that it has set up wait until they are taken over: "ottla cluster health" names them.`,
+		Short: "Delete a user and its Allow ACLs",
+		Long: `Delete a user's passwords, access keys and delegation tokens, and the ACLs that allow it something,
+also if it logs in another way. Its Deny ACLs and quotas stay. Connections that have logged in with
+its password are closed at their next request. The queues that it has set up wait until they are
+taken over: "ottla cluster health" names them.`,
 		Example: "  ottla user delete alice",
 		Args:    cobra.ExactArgs(1),
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			if err := warnIfUnconfirmed(c, accessadmin.DeleteUser(c.Context(), cl, args[0])); err != nil {
+			grants, warning, err := accessadmin.GrantsOf(c.Context(), cl, args[0])
+			if err != nil {
+				return err
+			}
+			if err := warnIfUnconfirmed(c, accessadmin.DeleteUser(c.Context(), cl, args[0], grants...)); err != nil {
 				return err
 			}
 			fmt.Fprintln(c.ErrOrStderr(), "deleted user", cell(args[0]))
+			for _, a := range grants {
+				fmt.Fprintln(c.ErrOrStderr(), "deleted", protocol.Printable(accessadmin.DescribeACL(a)))
+			}
+			if warning != "" {
+				warnf(c, "%s", warning)
+			}
 			return nil
 		}),
 	}

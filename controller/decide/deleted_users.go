@@ -11,8 +11,9 @@ import (
 )
 
 // retireUsers ends all that acts for deleted users without their passwords: access keys, delegation tokens, and the
-// group configs that they own. It also ends their memberships, which a new user of the name must not get. Kafka's
-// tools delete a user by deleting its passwords, and show none of these.
+// group configs that they own. It also ends their memberships and their ownership of teams, which a new user of the
+// name must not get. Kafka's tools delete a user by deleting its passwords, and show none of these. They do show ACLs,
+// and expect them to outlast a password, so ottla's tools delete those themselves (accessadmin.GrantsOf).
 func (d *decision) retireUsers(users map[string]bool) {
 	if len(users) == 0 {
 		return
@@ -25,9 +26,24 @@ func (d *decision) retireUsers(users map[string]bool) {
 	}
 	d.records = append(d.records, d.view.DeletedOwnerRecords(users)...)
 	d.endMemberships(users)
+	d.endOwnerships(users)
 }
 
-// endMemberships leaves the users in the groups that a Deny names, since their other ACLs stay too.
+func (d *decision) endOwnerships(users map[string]bool) {
+	isDeleted := func(owner string) bool {
+		name, isUser := strings.CutPrefix(owner, "User:")
+		return isUser && users[name]
+	}
+	for _, t := range d.view.Teams().Teams() {
+		if slices.ContainsFunc(t.Owners, isDeleted) {
+			changed := *t
+			changed.Owners = slices.DeleteFunc(slices.Clone(t.Owners), isDeleted)
+			d.records = append(d.records, d.view.TeamRecords(t.Name, &changed)...)
+		}
+	}
+}
+
+// endMemberships leaves the users in the groups that a Deny names, since the Denies that name them stay too.
 func (d *decision) endMemberships(users map[string]bool) {
 	if len(d.view.Teams().Groups()) == 0 {
 		return

@@ -248,7 +248,7 @@ var Rules = []Rule{
 		"internal/meta/standing", "internal/base/local"}, "a client of the cluster, also inside a node"},
 	{"internal/meta/private", []string{"protocol", "internal/meta/..."},
 		"one table of the private admin requests, below both the handlers and the tools"},
-	{"internal/meta/standing", nil, "a wire format that nodes and tools share"},
+	{"internal/meta/standing", []string{"protocol/acl"}, "a wire format that nodes and tools share"},
 	{"internal/base/local", nil, "passes a connection from the root package to the binary"},
 	{"internal/admin/setup", []string{"protocol/config", "protocol/listener/certs", "protocol/sasl"},
 		"writes files, and knows no running node"},

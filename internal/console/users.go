@@ -88,19 +88,25 @@ func (r *request) storePassword(name, did string, store func(password string) (i
 
 func deleteUser(r *request) error {
 	name := protocol.Printable(r.arg("name"))
+	grants, warning, err := accessadmin.GrantsOf(r.ctx, r.client, r.arg("name"))
+	if err != nil {
+		return refusal(err)
+	}
 	question := confirmation{
 		Section: "users", Title: "Delete user " + name + "?", Button: "Delete user", Cancel: "/console/users",
-		Text: "The user cannot log in any more, and its access keys and delegation tokens are deleted. The queues " +
-			"that it has set up wait until they are taken over. Its ACLs and quotas stay, and so do its open " +
-			"connections until connections.max.reauth.ms makes them log in again.",
+		Text: "The user cannot log in any more, and its access keys, delegation tokens and Allow ACLs are deleted. " +
+			"The queues that it has set up wait until they are taken over. Its Deny ACLs and quotas stay.",
 	}
 	if r.arg("name") == r.caller.Principal.Name {
 		question.Details, question.Type = []string{"You are logged in as this user."}, name
 	}
+	if warning != "" {
+		question.Details = append(question.Details, "Note that "+warning+".")
+	}
 	if err := r.confirm(question); err != nil {
 		return err
 	}
-	switch err := accessadmin.DeleteUser(r.ctx, r.client, r.arg("name")); {
+	switch err := accessadmin.DeleteUser(r.ctx, r.client, r.arg("name"), grants...); {
 	case errors.Is(err, accessadmin.ErrUnconfirmed):
 		return r.done("/console/users", "Deleted user %s. Not every broker has confirmed it yet.", name)
 	case err != nil:

@@ -3,6 +3,7 @@ package handlers
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"strings"
 	"sync"
 	"time"
 
@@ -10,6 +11,8 @@ import (
 
 	"ottla/internal/meta/standing"
 	"ottla/protocol"
+	"ottla/protocol/acl"
+	"ottla/protocol/config"
 )
 
 // tellStanding answers standing.Tag.
@@ -26,9 +29,12 @@ func tellStanding(c *privateCall, question standing.Question) (any, error) {
 		return nil, err
 	}
 	caller, img := c.requesterOf(c.call), c.Controller.Image()
-	var answer standing.Answer
+	answer := standing.Answer{Principal: caller.principal.Type + ":" + caller.principal.Name}
 	if question.User != "" {
 		answer.SuperUser = c.Authorizer.IsSuperUser(protocol.Principal{Type: "User", Name: question.User})
+		if question.Mechanism == 0 {
+			answer.Grants, answer.KeepsGrants = s.grantsOf("User:" + question.User)
+		}
 		if stored := img.ScramCredential(question.User, question.Mechanism); stored != nil {
 			digest := sha256.Sum256(stored.StoredKey)
 			answer.Salt = stored.Salt
@@ -39,7 +45,6 @@ func tellStanding(c *privateCall, question standing.Question) (any, error) {
 		}
 		return answer, nil
 	}
-	answer.Principal = caller.principal.Type + ":" + caller.principal.Name
 	for _, name := range (caller.principal.Groups + img.Teams().GroupsOf(caller.principal.Name)).Names() {
 		answer.Groups = append(answer.Groups, protocol.GroupType+":"+name)
 	}
@@ -47,6 +52,27 @@ func tellStanding(c *privateCall, question standing.Question) (any, error) {
 	answer.MayAlter = caller.permits(protocol.OpAlter, protocol.Cluster)
 	answer.SuperUser = c.Authorizer.IsSuperUser(caller.principal)
 	return answer, nil
+}
+
+// grantsOf returns the Allows that are deleted with a user, and whether others stay. Those are beyond the caller's
+// reach, or a mirror would copy them again, or their resource could be open to everyone without them.
+func (s reach) grantsOf(principal string) (grants []acl.ACL, keepsOthers bool) {
+	if principal == acl.Everyone || !s.r.Authorizer.EnforcesACLs() {
+		return nil, false
+	}
+	img := s.r.Controller.Image()
+	opensWithoutACL := strings.EqualFold(strings.TrimSpace(s.r.Settings().Static[config.AllowIfNoACL]), "true")
+	for a := range img.ACLs().Matching(&acl.Filter{
+		Resource: acl.Any, Type: acl.Any, Principal: &principal, Operation: acl.Any, Permission: acl.Allow,
+	}) {
+		mayOpen := opensWithoutACL && s.teams.OfPattern(a.Pattern) == nil
+		if mayOpen || !s.hasPattern(a.Pattern) || img.MirrorOwnsACL(a) {
+			keepsOthers = true
+		} else {
+			grants = append(grants, a)
+		}
+	}
+	return grants, keepsOthers
 }
 
 // guessLimit holds all callers together to the rate at which one address may fail to log in. A caller could replace

@@ -12,10 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
 	"ottla/internal/meta/accesskey"
 	"ottla/internal/meta/standing"
+	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // ScramIterations is what Kafka's own tools choose.
@@ -138,9 +141,36 @@ func StorePassword(ctx context.Context, cl *kgo.Client, name, password string,
 	return inForce, nil
 }
 
-// DeleteUser deletes the access keys and passwords of a user. Its ACLs and quotas stay. The user is also deleted
-// after ErrUnconfirmed.
-func DeleteUser(ctx context.Context, cl *kgo.Client, name string) error {
+// GrantsOf returns the Allows to delete with a user, so that a new user of the name does not get them. The warning is
+// empty unless others stay. Kafka and release 1.0 name none.
+func GrantsOf(ctx context.Context, cl *kgo.Client, name string) (grants []ACL, warning string, _ error) {
+	about, err := StandingCall.Send(ctx, cl, standing.Question{User: name})
+	if err != nil && !errors.Is(err, StandingCall.Ignored) {
+		return nil, "", admin.ToAlter.Cannot("delete user "+name, err, "")
+	}
+	for _, a := range about.Grants {
+		// Without such an ACL the caller could not delete its password, and without its password not the ACL.
+		if a.Resource == protocol.ResourceCluster && about.Principal == "User:"+name && !about.SuperUser {
+			return nil, "", fmt.Errorf("cannot delete user %s: you are that user, and your ACLs on the cluster would "+
+				"pass to a new user of the name; ask another administrator", name)
+		}
+		grants = append(grants, ACL{
+			ResourceType: kmsg.ACLResourceType(a.Resource), ResourceName: a.Name,
+			ResourcePatternType: kmsg.ACLResourcePatternType(a.Type), Principal: a.Principal, Host: a.Host,
+			Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionTypeAllow,
+		})
+	}
+	if about.KeepsGrants {
+		warning = fmt.Sprintf("some ACLs of %s stay, and apply to a new user of that name: they are outside your teams, "+
+			"a mirror copies them, or %s could open their resources to everyone", protocol.Printable(name),
+			config.AllowIfNoACL)
+	}
+	return grants, warning, nil
+}
+
+// DeleteUser deletes the given ACLs, and then the access keys and passwords of a user. Its quotas stay. The user is
+// also deleted after ErrUnconfirmed.
+func DeleteUser(ctx context.Context, cl *kgo.Client, name string, grants ...ACL) error {
 	credentials, err := Credentials(ctx, cl, name)
 	if err != nil {
 		return err
@@ -149,9 +179,16 @@ func DeleteUser(ctx context.Context, cl *kgo.Client, name string) error {
 	switch {
 	case err != nil && !errors.Is(err, errNoAccessKeys):
 		return err
-	case len(keys)+len(credentials) == 0:
+	case len(keys)+len(credentials)+len(grants) == 0:
 		return errNoUser("delete user", name)
-	case len(keys) == 0:
+	}
+	const aclsPerRequest = 200 // even the longest fit into one request
+	for some := range slices.Chunk(grants, aclsPerRequest) {
+		if _, err := DeleteACLs(ctx, cl, some); err != nil {
+			return fmt.Errorf("user %s is not deleted: %w", name, err)
+		}
+	}
+	if len(keys) == 0 {
 		return DeletePasswords(ctx, cl, name, credentials)
 	}
 	// The keys go first: a user who deletes itself still needs its password to ask the other brokers.

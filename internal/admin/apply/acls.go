@@ -142,11 +142,16 @@ func (p *planner) planACLs(ctx context.Context) error {
 		return nil
 	}
 	for _, a := range live {
-		if p.prunes(p.teamOfACL(a)) && !wanted[acl.FromCreation(&a)] {
+		if p.prunesACLsOf(p.teamOfACL(a)) && !wanted[acl.FromCreation(&a)] {
 			p.planACLDeletion(a)
 		}
 	}
 	return nil
+}
+
+// prunesACLsOf takes nil for the ACLs outside all teams.
+func (p *planner) prunesACLsOf(t *team.Team) bool {
+	return len(p.file.ACLs) > 0 && p.aclMirror == "" && p.prunes(t)
 }
 
 func (p *planner) planNewACL(ctx context.Context, line int, a accessadmin.ACL) {

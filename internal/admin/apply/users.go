@@ -17,6 +17,7 @@ import (
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/standing"
 	"ottla/internal/meta/team"
+	"ottla/protocol/acl"
 	"ottla/protocol/sasl"
 )
 
@@ -105,9 +106,37 @@ func (p *planner) planUsers(ctx context.Context) error {
 			p.warn(0, "--prune keeps user "+admin.ShellQuote(name)+", who is you or a super user")
 			continue
 		}
-		p.addAccessChange(revokeLogins, 0, p.teams.OfName(name), Change{Action: "delete", Kind: "user", Name: name},
-			func(ctx context.Context) error { return accessadmin.DeleteUser(ctx, p.client, name) })
+		if err := p.planUserDeletion(ctx, name); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+// planUserDeletion also deletes the user's Allows, unless the file lists them or planACLs prunes them.
+func (p *planner) planUserDeletion(ctx context.Context, name string) error {
+	grants, warning, err := accessadmin.GrantsOf(ctx, p.client, name)
+	if err != nil {
+		return err
+	}
+	if warning != "" && !p.prunesACLsOf(p.teams.OfName(name)) {
+		p.warn(0, warning)
+	}
+	listed := map[acl.ACL]bool{}
+	for _, r := range p.file.ACLs {
+		for _, a := range r.acls {
+			listed[acl.FromCreation(&a)] = true
+		}
+	}
+	grants = slices.DeleteFunc(grants, func(a accessadmin.ACL) bool {
+		return listed[acl.FromCreation(&a)] || p.prunesACLsOf(p.teamOfACL(a))
+	})
+	c := Change{Action: "delete", Kind: "user", Name: name}
+	if len(grants) > 0 {
+		c.Detail = "with " + admin.Quantity(len(grants), "Allow ACL")
+	}
+	p.addAccessChange(revokeLogins, 0, p.teams.OfName(name), c,
+		func(ctx context.Context) error { return accessadmin.DeleteUser(ctx, p.client, name, grants...) })
 	return nil
 }
 

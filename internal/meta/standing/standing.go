@@ -1,6 +1,8 @@
-// Package standing has what `ottla apply` must know and Kafka's protocol does not tell: who the caller is, and
-// whether a user already has a password.
+// Package standing has what ottla's tools must know and Kafka's protocol does not tell: who the caller is, whether a
+// user already has a password, and which ACLs go with a deleted user.
 package standing
+
+import "ottla/protocol/acl"
 
 // Tag is the tagged field of DescribeCluster that carries a Question and its Answer, as JSON.
 const Tag = 10_050
@@ -25,4 +27,9 @@ type Answer struct {
 
 	Salt         []byte `json:"salt,omitempty"`
 	SamePassword bool   `json:"same_password,omitempty"`
+
+	// Grants are the Allows for Question.User that the caller can delete with it, and KeepsGrants says that there are
+	// others. Both answer a Question without a Mechanism. Release 1.0 leaves them out.
+	Grants      []acl.ACL `json:"grants,omitempty"`
+	KeepsGrants bool      `json:"keeps_grants,omitempty"`
 }
