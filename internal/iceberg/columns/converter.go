@@ -3,7 +3,6 @@ package columns
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"unicode/utf8"
 
@@ -141,8 +140,7 @@ func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
 	case c.contentAt < 0:
 		return Row{}, ErrNeedsColumns
 	case r.Headers.Len() > maxHeaders:
-		return c.reject(r, fmt.Errorf(headersReason+"%d headers, and only the first %d fit into a row",
-			r.Headers.Len(), maxHeaders)), nil
+		return c.rejectHeaders(*r), nil
 	case c.rules.Upsert && r.Key == nil:
 		return c.reject(r, errNoKey), nil
 	case c.values != nil:

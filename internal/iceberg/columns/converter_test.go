@@ -58,6 +58,26 @@ func TestHeadersAndReasonsAreBounded(t *testing.T) {
 	}
 }
 
+func TestARecordWithTooManyHeadersIsWholeInTheSideTable(t *testing.T) {
+	f := keyValueFixture(t)
+	headers := f.headers(make([]batch.RecordHeader, maxHeaders+1)...)
+	row, err := f.Convert(t.Context(), &Record{Offset: 7, TimestampMs: 3, Value: []byte("v"), Headers: headers})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, whole := RecordOf(row.Values); whole {
+		t.Error("a retry would take the batch for the record's value")
+	}
+	var found bool
+	err = batch.Visit(row.Values[contentAt].Bytes, batch.MaxDecompressed, func(r *batch.Record) bool {
+		found = r.Offset == 7 && r.Timestamp == 3 && string(r.Value) == "v" && r.Headers.Len() == maxHeaders+1
+		return true
+	})
+	if err != nil || !found {
+		t.Errorf("the row lacks the record: %v", err)
+	}
+}
+
 func TestSchemaIDTellsTombstonesFromRecords(t *testing.T) {
 	f := newFixture(t)
 	f.register("t-value", api.Content{Text: `["null","string"]`})

@@ -225,7 +225,7 @@ func TestOnlyWholeRecordsComeBackFromTheSideTable(t *testing.T) {
 	if got, whole := RecordOf(f.reject(r, errNoKey).Values); !whole || !reflect.DeepEqual(&got, r) {
 		t.Errorf("got %+v, want %+v", got, r)
 	}
-	_, shortened := RecordOf(f.RejectShortened(r, 1).Values)
+	_, shortened := RecordOf(f.RejectShortened(*r, 1, nil).Values)
 	_, malformed := RecordOf(f.RejectBatch(r, 1, errNoKey).Values)
 	if shortened || malformed {
 		t.Error("a part of a record counts as whole")

@@ -103,7 +103,7 @@ func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.He
 		}
 		var row columns.Row
 		if shortened {
-			row = j.converter.RejectShortened(&j.record, limit)
+			row = j.converter.RejectShortened(j.record, limit, whole)
 		} else if row, stop = j.converter.Convert(reading, &j.record); stop != nil {
 			return false
 		}

@@ -95,7 +95,7 @@ func TestATablePassesOverTheRedriveOfOneQueue(t *testing.T) {
 	}
 }
 
-func TestOnlyAHugeAndHighlyCompressedRecordIsShortened(t *testing.T) {
+func TestAHugeAndHighlyCompressedRecordIsWholeInTheSideTable(t *testing.T) {
 	const offsetAt, valueAt, reasonAt = 1, 4, 6
 	huge, ordinary := bytes.Repeat([]byte("a"), 5<<20), make([]byte, 5<<20)
 	random := rand.New(rand.NewPCG(1, 1))
@@ -103,9 +103,9 @@ func TestOnlyAHugeAndHighlyCompressedRecordIsShortened(t *testing.T) {
 		ordinary[i] = byte(random.Int())
 	}
 	for name, c := range map[string]struct {
-		codec     batch.Codec
-		values    [][]byte
-		shortened int // an offset, or -1
+		codec    batch.Codec
+		values   [][]byte
+		rejected int // an offset, or -1
 	}{
 		"between others":       {batch.Gzip, [][]byte{huge[:3<<19], huge, huge[:1]}, 1},
 		"many small records":   {batch.Zstd, slices.Repeat([][]byte{huge[:1000]}, 30_000), -1},
@@ -115,18 +115,22 @@ func TestOnlyAHugeAndHighlyCompressedRecordIsShortened(t *testing.T) {
 		main, side := exportBatch(t, c.codec, c.values)
 		for offset, want := range c.values {
 			rows := &main
-			if offset == c.shortened {
-				rows, want = &side, want[:1024]
+			if offset == c.rejected {
+				rows = &side
 			}
 			if len(*rows) == 0 {
 				t.Fatalf("%s: offset %d is not in its table", name, offset)
 			}
 			row := (*rows)[0]
 			*rows = (*rows)[1:]
-			if row[offsetAt].Int != int64(offset) || !bytes.Equal(row[valueAt].Bytes, want) {
+			got := row[valueAt].Bytes
+			if offset == c.rejected {
+				got = valueIn(t, got, offset)
+			}
+			if row[offsetAt].Int != int64(offset) || !bytes.Equal(got, want) {
 				t.Fatalf("%s: the row for offset %d is wrong", name, offset)
 			}
-			if offset == c.shortened && !bytes.Contains(row[reasonAt].Bytes, []byte("shortened")) {
+			if offset == c.rejected && !bytes.Contains(row[reasonAt].Bytes, []byte("its whole batch")) {
 				t.Errorf("%s: the reason is %q", name, row[reasonAt].Bytes)
 			}
 		}
@@ -134,4 +138,17 @@ func TestOnlyAHugeAndHighlyCompressedRecordIsShortened(t *testing.T) {
 			t.Errorf("%s: %d rows too many", name, extra)
 		}
 	}
+}
+
+func valueIn(t *testing.T, whole []byte, offset int) (value []byte) {
+	err := batch.Visit(whole, batch.MaxDecompressed, func(r *batch.Record) bool {
+		if r.Offset == protocol.Offset(offset) {
+			value = bytes.Clone(r.Value)
+		}
+		return true
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return value
 }
