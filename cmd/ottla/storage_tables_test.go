@@ -213,7 +213,8 @@ func TestTableConfigsThatDoNotFitAreRefused(t *testing.T) {
 	b.prints(t, "topic create e --iceberg -c ottla.iceberg.retention.ms=3600000")
 	b.ottla(t, "v\n", "produce", "e")
 	b.prints(t, "topic delete e")
-	b.prints(t, "topic restore e", "ottla.iceberg.retention.ms=3600000 is unset")
+	b.prints(t, "topic restore e")
+	b.prints(t, "topic describe e", "ottla.iceberg.retention.ms", "3600000")
 }
 
 func TestRetryTableTakesTheRecordsThatANewSchemaDecodes(t *testing.T) {

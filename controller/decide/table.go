@@ -73,7 +73,7 @@ func (d *decision) swapTable(c state.Change) error {
 		return protocol.Errorf(kerr.InvalidRequest, "Table %s must be dropped before it is removed.", was.Name())
 	}
 	d.endClosing(c.ID)
-	d.records = append(d.records, record.Of(&record.TableRemoval{TopicId: c.ID[:]}))
+	d.records = append(d.records, d.view.TableRemovalRecords(c.ID)...)
 	return nil
 }
 

@@ -4,8 +4,33 @@ import (
 	"testing"
 
 	"ottla/controller/record"
+	"ottla/internal/base/marker"
+	"ottla/internal/base/tableconfig"
 	"ottla/internal/meta/iceberg/state"
+	"ottla/protocol/config"
 )
+
+func TestATableKeepsItsRetentionUntilItIsRemoved(t *testing.T) {
+	b := newTableBench(t)
+	level := record.Of(&record.FeatureLevel{Name: record.Feature, Level: int32(record.LevelOfSafeDefaults)})
+	b.img, _ = b.img.Apply(b.img.Offset()+1, b.img.Term(), []*record.Record{level})
+	table := b.newTable("t")
+	b.expect(b.set(config.Topic, "t", tableconfig.RetentionMs, "1000"), "")
+	b.expect(b.setMode("t", config.TableDisabled), "")
+	b.expect(b.set(config.Broker, "", marker.TrashMs, "0"), "")
+	b.deleteTopic("t")
+	if got := b.img.TableRetentionMs(table.ID); got != 1000 || b.img.TopicByID(table.ID) != nil {
+		t.Fatalf("the retention is %d, or the topic is not deleted", got)
+	}
+
+	dropped := *b.img.Table(table.ID)
+	dropped.Version, dropped.Dropped = table.Version+1, true
+	b.expect(b.swap(state.Change{ID: table.ID, Directory: table.Directory, Version: table.Version, Next: &dropped}), "")
+	b.expect(b.swap(state.Change{ID: table.ID, Directory: table.Directory, Version: dropped.Version}), "")
+	if got := b.img.TableRetentionMs(table.ID); got != -1 {
+		t.Errorf("the removed table has left the retention %d", got)
+	}
+}
 
 func TestOnlyTheCurrentClosingLetsATopicGo(t *testing.T) {
 	b := newTableBench(t)

@@ -160,10 +160,11 @@ func (d *decision) restoreRetention(t *image.Topic, req trash.Request) (warnings
 		"and the %v in the trash count.", retentionMs, age)}, nil
 }
 
-// restoreTableRetention keeps the rows that have outlived the table's retention while the topic was in the trash.
+// restoreTableRetention keeps the rows that have outlived the table's retention while the topic was in the trash,
+// at the levels at which expiry pauses there.
 func (d *decision) restoreTableRetention(t *image.Topic) (warnings []string) {
 	retentionMs := tableconfig.Of(d.view.Config(config.Topic, t.Name)).RetentionMs
-	if retentionMs < 0 {
+	if retentionMs < 0 || d.view.TablesExpireAlone() {
 		return nil
 	}
 	d.records = append(d.records,

@@ -147,7 +147,8 @@ func (i *Image) KeepsGuardedName(was, name string) bool {
 
 // DeletionRecords returns the records that delete a topic for good, with its internal configs.
 func (i *Image) DeletionRecords(t *Topic) []*record.Record {
-	return slices.Concat([]*record.Record{record.Of(&record.TopicDeletion{TopicId: t.ID[:]})},
+	return slices.Concat(i.keepTableRetentionRecords(t.ID),
+		[]*record.Record{record.Of(&record.TopicDeletion{TopicId: t.ID[:]})},
 		i.TieringActivationRecords(t.Name, 0), i.PointerRecords(t.Name, false), i.forgetLossRecords(t.Name),
 		i.RestoreRecords(t.ID, nil, nil), i.forgetSwapRecords(t.ID), i.PinRecords(t.ID, 0),
 		i.LoweredRecords(t.ID, false), i.LastUseRecords(t.ID, team.LastUse{}))

@@ -36,7 +36,9 @@ func layoutOf(img *image.Image, id protocol.TopicID) layout {
 	if t := img.TopicByID(id); t != nil {
 		overrides = img.Config(config.Topic, t.Name)
 	}
-	return layoutWith(img, overrides)
+	l := layoutWith(img, overrides)
+	l.RetentionMs = img.TableRetentionMs(id)
+	return l
 }
 
 func layoutWith(img *image.Image, overrides map[string]string) layout {

@@ -6,7 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"ottla/controller/image"
+	"ottla/controller/record"
 	"ottla/internal/base/tableconfig"
+	"ottla/internal/meta/trash"
 	"ottla/log/batch"
 	"ottla/protocol/config"
 )
@@ -78,6 +81,47 @@ func TestRowsExpireWithoutFurtherRecords(t *testing.T) {
 			w.retry(1)
 			w.settle()
 			w.expectNoGarbage()
+		})
+	}
+}
+
+func TestRowsExpireAfterTheirTopicStopsWriting(t *testing.T) {
+	disable := func(w *world) { w.setMode(config.TableDisabled) }
+	moveToTrash := func(w *world) {
+		w.apply(record.Of(&record.TopicRename{
+			TopicId: worldTopic[:], Name: trash.HiddenName(worldTopic), Trashed: &record.Trashed{Name: "t", DeletedMs: 1},
+		}))
+	}
+	purge := func(w *world) {
+		img := locked(w, func() *image.Image { return w.image })
+		w.apply(img.DeletionRecords(img.TopicByID(worldTopic))...)
+	}
+	unset := func(w *world) { w.setConfig(tableconfig.RetentionMs, "-1") }
+	for name, c := range map[string]struct {
+		steps []func(*world)
+		rows  int64
+	}{
+		"disabled":              {[]func(*world){disable}, 0},
+		"in the trash":          {[]func(*world){moveToTrash}, 0},
+		"purged from the trash": {[]func(*world){moveToTrash, purge}, 0},
+		"purged":                {[]func(*world){purge}, 0},
+		"unset just before":     {[]func(*world){unset, purge}, 1},
+	} {
+		configs := []string{config.IcebergMode, config.TableSchema, tableconfig.RetentionMs, "10000"}
+		inNewTable(t, 0, record.LevelOfSafeDefaults, configs, func(w *world) {
+			w.register(visitSchema)
+			w.put(0, time.Now().UnixMilli(), "k", "{}")
+			w.put(0, time.Now().UnixMilli(), "k", "rejected")
+			w.flush()
+			for _, step := range c.steps {
+				step(w)
+			}
+			w.restartAll()
+			time.Sleep(15 * time.Second)
+			_, _, tables := w.committed()
+			if main, side := tables[0].Summary().Rows, tables[1].Summary().Rows; main != c.rows || side != c.rows {
+				t.Errorf("%s: the tables have %d and %d rows, want %d", name, main, side, c.rows)
+			}
 		})
 	}
 }

@@ -82,7 +82,7 @@ func (p *plan) originalAddresses() (all []string) {
 // planDrill switches off the tables, whose files are the running cluster's, and the backup.
 func (p *plan) planDrill() {
 	for _, t := range p.image.Tables() {
-		p.edit(record.Of(&record.TableRemoval{TopicId: t.ID[:]}))
+		p.edit(p.image.TableRemovalRecords(t.ID)...)
 	}
 	for t := range p.image.Topics() {
 		if config.TableMode(p.image.Config(config.Topic, t.Name)) != config.TableDisabled {

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"ottla/controller/record"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/meta/iceberg/state"
 	"ottla/protocol"
@@ -40,7 +39,7 @@ func (p *plan) fitTables(ctx context.Context) error {
 		if t.UpsertMode != "" {
 			p.warn("the new upsert table %s lacks the keys whose records its topic has deleted by retention", t.Name())
 		}
-		p.edit(record.Of(&record.TableRemoval{TopicId: t.ID[:]}))
+		p.edit(p.image.TableRemovalRecords(t.ID)...)
 	}
 	return nil
 }
