@@ -3,6 +3,7 @@ package iceberg
 // This file adds to a commit what does not come from the leaders: merges, expiry, and the deletes of upserts.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -83,6 +84,23 @@ func (c *committer) upkeep(ctx context.Context, l layout, t *table.Table, change
 	return errors.Join(err, mergeErr)
 }
 
+// erasureInterval is the time between two erasures. A row is in no current file after the second that follows its
+// deletion.
+const erasureInterval = 3 * 24 * time.Hour
+
+// erasure marks the end of the last pass that took deleted rows out of an upsert table's files. The next pass covers
+// the files up to Version, so it ends however fast rows are deleted meanwhile.
+type erasure struct {
+	Ms      int64 `json:"ms"`
+	Version int64 `json:"version"`
+}
+
+// erases reports whether an erasure is due, and the draft can take it.
+func (d *draft) erases() bool {
+	last := time.UnixMilli(cmp.Or(d.base.history.Erasure.Ms, d.base.CreatedMs))
+	return !d.widens && d.base.main.Summary().DeletedRows > 0 && time.Since(last) >= erasureInterval
+}
+
 // upsert turns the new files of an upsert table into a change that also removes the rows that they replace.
 func (c *committer) upsert(ctx context.Context, l layout, d *draft) error {
 	if err := c.s.upserts.acquire(ctx); err != nil {
@@ -94,15 +112,24 @@ func (c *committer) upsert(ctx context.Context, l layout, d *draft) error {
 		isStuck := p.Held && p.Next == base.Position(p.Partition)
 		return p.Error != "" || isStuck || p.Unfinished()
 	}
-	result, err := upsert.Apply(ctx, upsert.Commit{
+	commit := upsert.Commit{
 		Main: base.main, Side: base.side, Version: d.next.Version, Files: d.main.Files, SideFiles: d.side.Files,
 		Retried: d.retries, CaughtUp: len(d.partitions) > 0 && !slices.ContainsFunc(d.partitions, behind),
 		Converter: columns.NewConverter(c.s.o.Schemas, c.topic, r.Rules, r.Schema),
 		FileBytes: c.s.o.FileBytes, Limit: upsert.DefaultLimit,
-	})
-	if err == nil {
-		d.main.Files, d.main.Overwrite, d.skipped = nil, result.Overwrite, result.Skipped
-		d.next.history.Unavailable += result.Unavailable
 	}
-	return err
+	erases := d.erases()
+	if erases {
+		commit.EraseUpTo = base.history.Erasure.Version
+	}
+	result, err := upsert.Apply(ctx, commit)
+	if err != nil {
+		return err
+	}
+	d.main.Files, d.main.Overwrite, d.skipped = nil, result.Overwrite, result.Skipped
+	d.next.history.Unavailable += result.Unavailable
+	if erases && !result.ErasesMore {
+		d.next.history.Erasure, d.moved = erasure{time.Now().UnixMilli(), d.next.Version}, true
+	}
+	return nil
 }

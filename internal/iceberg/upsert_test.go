@@ -1,6 +1,8 @@
 package iceberg
 
 import (
+	"crypto/rand"
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"strings"
@@ -141,6 +143,46 @@ func TestAnUpsertTableDoesNotGrowWithUpdatesAndDeletedKeys(t *testing.T) {
 		}
 		w.retry(1)
 	})
+}
+
+func TestAFewDeletedRowsLeaveTheFilesWithinTwoErasures(t *testing.T) {
+	for _, mode := range []string{config.TableKeyValue, config.TableDisabled} {
+		inWorld(t, 0, []string{tableconfig.Upsert, "true"}, func(w *world) {
+			w.fileBytes = 16 << 10 // so that an erasure takes several commits
+			w.restartAll()
+			want := map[string]string{}
+			for i := range 200 {
+				value := make([]byte, 250)
+				rand.Read(value)
+				want[fmt.Sprint(i)] = hex.EncodeToString(value)
+				w.put(0, 0, fmt.Sprint(i), want[fmt.Sprint(i)])
+			}
+			w.flush()
+			for i := 0; i < 200; i += 10 {
+				delete(want, fmt.Sprint(i))
+				w.put(0, 0, fmt.Sprint(i), "")
+			}
+			w.flush()
+			w.setMode(mode)
+			for range 2 {
+				if main, _ := w.mainRows(); main.Summary().DeletedRows < 20 {
+					t.Fatalf("the deleted rows are gone before an erasure has covered their files: %+v", main.Summary())
+				}
+				for broker := range worldSize { // spares the test the rounds in between
+					w.service(broker).Close()
+				}
+				time.Sleep(erasureInterval)
+				w.restartAll()
+				time.Sleep(10 * time.Second)
+			}
+			w.expectByKey("value", want)
+			tombstones := map[string]int64{config.TableDisabled: 20}[mode] // earlier records may still come
+			if main, _ := w.mainRows(); main.Summary().DeletedRows != tombstones {
+				t.Errorf("%s: want %d deleted rows: %+v", mode, tombstones, main.Summary())
+			}
+			w.expectNoGarbage()
+		})
+	}
 }
 
 func TestDeletedRowsStayDeletedWhenTheStoreMoves(t *testing.T) {

@@ -47,6 +47,7 @@ type history struct {
 	Widens  bool             `json:"widens,omitempty"`
 	Fixed   map[int32]string `json:"fixed,omitempty"`
 	Misfits int64            `json:"misfits,omitempty"` // see columns.Converter.Misfits
+	Erasure erasure          `json:"erasure,omitzero"`
 }
 
 func (h *history) add(got *export.Response) {

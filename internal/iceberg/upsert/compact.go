@@ -1,6 +1,6 @@
 package upsert
 
-// This file rewrites the files that are small, or have many deleted rows.
+// This file rewrites the files that are small, or have many deleted rows or old ones.
 
 import (
 	"cmp"
@@ -38,7 +38,10 @@ func (r *rewriter) pick(ctx context.Context) (picked []*file) {
 	mostWasteFirst := func(a, b *file) int { return cmp.Compare(waste(b), waste(a)) }
 	for _, f := range slices.SortedStableFunc(slices.Values(r.files), mostWasteFirst) {
 		wasteful := waste(f)*deadShare >= 1 && (len(f.killed) > 0 || r.mayDropTombstones(ctx))
-		if budget > 0 && (wasteful || (isSmall(f) && tiers[table.TierOf(f.Size)] >= table.FanIn)) {
+		overdue := r.EraseUpTo > 0 && len(f.deletes) > 0 && f.Version <= r.EraseUpTo
+		if budget <= 0 {
+			r.result.ErasesMore = r.result.ErasesMore || overdue
+		} else if wasteful || overdue || (isSmall(f) && tiers[table.TierOf(f.Size)] >= table.FanIn) {
 			picked, budget = append(picked, f), budget-f.Size
 		}
 	}

@@ -50,6 +50,8 @@ type Commit struct {
 	CaughtUp  bool
 	FileBytes int64
 	Limit     Limit
+	// EraseUpTo has the commit rewrite the files with any deleted row that this version or an earlier one has added.
+	EraseUpTo int64
 	// Widening, without Files, has the commit rewrite the files that it affects.
 	Widening *columns.Widening
 }
@@ -61,6 +63,8 @@ type Result struct {
 	Unavailable int64
 	// Skipped says why compaction has left work out.
 	Skipped error
+	// ErasesMore says that EraseUpTo needs another commit.
+	ErasesMore bool
 }
 
 // file is a data file during a commit.
