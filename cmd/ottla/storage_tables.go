@@ -191,7 +191,7 @@ func (g *tableGuard) check(c *cobra.Command, cl *kgo.Client, topics ...string) (
 // remark follows a deletion.
 func (g *tableGuard) remark(c *cobra.Command, topic string) {
 	if g.modes[topic] != "" {
-		fmt.Fprintf(c.ErrOrStderr(), "the Iceberg table of topic %s stays, with all its rows; "+
+		fmt.Fprintf(c.ErrOrStderr(), "the Iceberg table of topic %s stays, with its rows until they expire; "+
 			"see \"ottla table drop --help\"\n", topic)
 	}
 }

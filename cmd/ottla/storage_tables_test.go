@@ -214,7 +214,7 @@ func TestTableConfigsThatDoNotFitAreRefused(t *testing.T) {
 	b.ottla(t, "v\n", "produce", "e")
 	b.prints(t, "topic delete e")
 	b.prints(t, "topic restore e")
-	b.prints(t, "topic describe e", "ottla.iceberg.retention.ms", "3600000")
+	b.prints(t, "config get topic/e ottla.iceberg.retention.ms", "3600000")
 }
 
 func TestRetryTableTakesTheRecordsThatANewSchemaDecodes(t *testing.T) {
