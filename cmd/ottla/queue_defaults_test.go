@@ -1,9 +1,11 @@
 package main
 
 import (
+	"context"
 	"crypto/rand"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,6 +20,7 @@ func TestQueueDefaults(t *testing.T) {
 		"apply starts a queue afresh":         applyStartsAfresh,
 		"a new push queue has a new secret":   pushSecretIsNotInherited,
 		"a letter holds a large record":       letterHoldsLargeRecord,
+		"early consumers leave no job out":    earlyConsumersLeaveNoJobOut,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, startBroker(t)) })
 	}
@@ -151,4 +154,41 @@ func letterHoldsLargeRecord(t *testing.T, b broker) {
 	if letter := b.says(t, "", "consume dlq.large -c 1"); letter != value.String()+"\n" {
 		t.Errorf("the letter has %d bytes", len(letter))
 	}
+}
+
+// fetchAsPlainGroup has a share consumer take one new record from the topic with the group's name.
+func (b broker) fetchAsPlainGroup(t *testing.T, name string) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.ShareGroup(name), kgo.ConsumeTopics(name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	for taken := 0; taken == 0; {
+		b.says(t, "later\n", "produce "+name)
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		taken = cl.PollFetches(ctx).NumRecords()
+		cancel()
+	}
+}
+
+func earlyConsumersLeaveNoJobOut(t *testing.T, b broker) {
+	for _, name := range []string{"reset", "kept", "latest"} {
+		b.says(t, "", "topic create -p 1 "+name)
+		b.says(t, "waiting\n", "produce "+name)
+		b.fetchAsPlainGroup(t, name)
+		b.refuses(t, "queue create "+name, "ottla group reset-offsets "+name+" --topic "+name+" --to start")
+	}
+	b.refuses(t, "queue create kept -c share.auto.offset.reset=earliest", "may never have been delivered")
+	if out, err := run(t.Context(), strings.NewReader(""), "apply", "-f", yamlFile(t, "queues: [{name: kept}]"), "-b",
+		b.address); err == nil || !strings.Contains(out+err.Error(), "may never have been delivered") {
+		t.Errorf("apply: got %v: %s", err, out)
+	}
+
+	b.says(t, "", "group reset-offsets reset --topic reset --to start")
+	b.says(t, "", "queue create reset")
+	b.printsOnly(t, "consume reset --share -c 1", "waiting\n")
+
+	b.says(t, "", "config set group/kept share.auto.offset.reset=earliest")
+	b.says(t, "", "queue create kept")
+	b.says(t, "", "queue create latest -c share.auto.offset.reset=latest")
 }

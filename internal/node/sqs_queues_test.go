@@ -71,6 +71,19 @@ func TestSQSReportsTheAgeAtWhichMessagesExpire(t *testing.T) {
 	})
 }
 
+func TestSQSMakesNoQueueOfAShareGroupThatMayHaveSkippedJobs(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		ctx := d.Context()
+		d.check(groupadmin.CreateTopic(ctx, d.kafka, "jobs", 1, nil))
+		d.check(d.kafka.ProduceSync(ctx, &kgo.Record{Topic: "jobs"}).FirstErr())
+		d.check(groupadmin.StartQueue(ctx, d.kafka, "jobs", "jobs", "latest", config.Predecessor{}))
+		d.create("jobs", "", "up to 1 record may never have been delivered")
+		keep := map[string]*string{"share.auto.offset.reset": new("earliest")}
+		d.check(groupadmin.SetGroupConfigs(ctx, d.kafka, "jobs", keep))
+		d.create("jobs", "", "ok ")
+	})
+}
+
 func TestSQSCreatesAndDeletesOnlyWhatIsItsOwn(t *testing.T) {
 	withDirectory(t, 1, func(d directoryTest) {
 		ctx, adm := d.Context(), kadm.NewClient(d.kafka)

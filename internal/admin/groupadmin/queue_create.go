@@ -59,6 +59,9 @@ type CreatedQueue struct {
 	// Leftovers are the changes that remove what a deleted queue of this name has left of its configs.
 	Leftovers   map[string]*string `json:"-"`
 	Predecessor config.Predecessor `json:"-"`
+
+	// wasLatest says that until now the group's consumers start at the end, although nobody has asked for that.
+	wasLatest bool
 }
 
 // CreateQueue creates the topic, the dead-letter topic and the share group, as far as they do not
@@ -92,6 +95,9 @@ func CreateQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQ
 		if err := created.ensureDeadLetterTopic(ctx, cl, spec.ReplicationFactor); err != nil {
 			return nil, err
 		}
+	}
+	if err := created.checkNothingSkipped(ctx, cl); err != nil { // a consumer may have started since the plan
+		return nil, err
 	}
 	if err := SetGroupConfigs(ctx, cl, spec.Name, configs); err != nil {
 		return nil, err
@@ -158,6 +164,12 @@ func PlanQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 		c.Configs[config.PushTopic] = c.Topic
 	}
 	maps.Copy(c.Configs, spec.Configs)
+	c.wasLatest = StartsAtEndByDefault(existing.Configs) && strings.TrimSpace(c.Configs[offsetResetConfig]) != "latest"
+	if existing.State != "" {
+		if err := c.checkNothingSkipped(ctx, cl); err != nil {
+			return nil, err
+		}
+	}
 	if topic, set := c.Configs[deadLetterTopicConfig]; spec.NoDeadLetters || set && topic+spec.DeadLetterTopic == "" {
 		c.Configs[deadLetterTopicConfig] = "" // stored, so that the next call keeps the choice
 		return c, nil

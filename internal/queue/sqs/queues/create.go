@@ -220,6 +220,15 @@ func (e *edit) checkNewQueue(ctx context.Context, cl *kgo.Client) error {
 		return api.Invalid("QueueName", name, "A share group of this name consumes another topic; "+
 			"make it a queue with: ottla queue create "+name)
 	}
+	// The group of a topic that CreateQueue has made may be from an interrupted or concurrent startGroup.
+	if len(topics) > 0 && groupadmin.StartsAtEndByDefault(e.q.group.Override) && !e.q.topic.Bool(ownedConfig) {
+		refusal, err := groupadmin.SkippedJobs(ctx, cl, name, config.PredecessorOf(e.q.group.Override))
+		if err != nil {
+			return err
+		} else if refusal != "" {
+			return api.Invalid("QueueName", name, "A share group has this name; "+refusal)
+		}
+	}
 	if e.group[ttlConfig] != nil && !e.topicIsNew() && !e.q.topic.Bool(ownedConfig) {
 		old, err := groupadmin.HasRecordsBefore(ctx, cl, name, time.Now().Add(-e.result().group.Millis(ttlConfig)))
 		if err != nil {
