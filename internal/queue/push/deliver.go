@@ -47,7 +47,9 @@ func (q *queue) deliver(d *delivery, now time.Time) (_ lease.Action, isKnown boo
 		return lease.Return, true
 	default:
 		q.p.totals.failed.Add(1)
-		q.health.failed(d, p)
+		if isOutage := q.health.failed(d, p); isOutage {
+			return lease.Postpone, true
+		}
 		return lease.Release, true
 	}
 }
