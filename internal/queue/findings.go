@@ -67,25 +67,32 @@ func (q *Queues) pushProblems(img *image.Image) []finding.Raised {
 }
 
 // retentionWaits names the queues for which partitions that this broker leads keep records beyond retention.ms,
-// although the oldest job is due and no consumer takes it.
-func (q *Queues) retentionWaits(img *image.Image, v viewer) []finding.Raised {
-	var groups []string
+// although the oldest job is due and no consumer takes it, or because its dead letters wait.
+func (q *Queues) retentionWaits(img *image.Image, v viewer) (found []finding.Raised) {
+	var jobs, letters []string
 	for _, id := range q.Expiry.Checked() {
 		w, t := q.Expiry.Wait(id), img.TopicByID(id.ID)
 		if w.Offsets == 0 || t == nil || t.Partitions[id.Partition].Leader != q.ID {
 			continue
 		}
-		if w.Reason == sharestatus.KeptNotStarted || q.Shares.Untaken(w.Group, id) {
-			groups = append(groups, cmp.Or(protocol.Printable(v.shown(protocol.ResourceGroup, w.Group)), hidden))
+		queue, isRedrive := strings.CutPrefix(w.Group, protocol.RedrivePrefix)
+		name := cmp.Or(protocol.Printable(v.shown(protocol.ResourceGroup, queue)), hidden)
+		if isRedrive {
+			letters = append(letters, name)
+		} else if w.Reason == sharestatus.KeptNotStarted || q.Shares.Untaken(w.Group, id) {
+			jobs = append(jobs, name)
 		}
 	}
-	if len(groups) == 0 {
-		return nil
+	report := func(queues []string, whose, advice string) {
+		if len(queues) > 0 {
+			slices.Sort(queues)
+			found = append(found, finding.QueueKeepsRecords.At(int32(q.ID), "node %d keeps records beyond retention.ms "+
+				"for queue %s, whose %s", q.ID, phrase.Abbreviate(slices.Compact(queues)), whose).Advise("%s", advice))
+		}
 	}
-	slices.Sort(groups)
-	return []finding.Raised{finding.QueueKeepsRecords.At(int32(q.ID), "node %d keeps records beyond retention.ms for "+
-		"queue %s, whose due jobs no consumer takes", q.ID, phrase.Abbreviate(slices.Compact(groups))).
-		Advise("Start a consumer, or delete a queue that is no longer used")}
+	report(jobs, "due jobs no consumer takes", "Start a consumer, or delete a queue that is no longer used")
+	report(letters, "dead letters wait", "Redrive or discard them, or set retention.ms on the dead-letter topic")
+	return found
 }
 
 // deadLetterFailures gives a cause, which may name the group and both topics, only to a caller who may describe them.

@@ -23,7 +23,10 @@ func (q *Queues) OpenRetention() {
 			return authorizer == nil || authorizer.MayFinish(img, group, topic)
 		},
 		HasConsumer: func(group, topic string) bool { return authorizer == nil || authorizer.HasConsumer(group, topic) },
-		Refresh:     q.CatchUp,
+		MayWriteLetters: func(group, topic string) bool {
+			return authorizer == nil || authorizer.CheckDeadLetters(group, "", topic, false) == nil
+		},
+		Refresh: q.CatchUp,
 		Leader: func(id protocol.TopicIDPartition) (retention.Log, error) {
 			return q.Replicas.Leader(id.ID, id.Partition)
 		},

@@ -48,9 +48,9 @@ var (
 		Advice:  "Delete that queue, or give it the right", Remedy: remedy.ExplainQueue,
 		Ends: "the group has the right, or is deleted"})
 	QueueKeepsRecords = service.add("queue_keeps_records", Row{Severity: Notice, Passes: true, SetUp: true,
-		Meaning: "A topic keeps records beyond retention.ms for due jobs that no consumer takes.",
+		Meaning: "A topic keeps records beyond retention.ms for jobs or dead letters nobody takes.",
 		Advice:  "Start a consumer, or delete the queue",
-		Ends:    "the jobs are taken"})
+		Ends:    "they are taken"})
 	QueueNarrowed = service.add("queue_narrowed", Row{Severity: Notice, Passes: true,
 		Meaning: "The topic of a FIFO queue has several partitions, so the queue finds duplicates only within a " +
 			"message group.",

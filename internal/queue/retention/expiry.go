@@ -128,12 +128,16 @@ func findPermits(
 				keys = append(keys, key)
 			}
 		}
+		keys = append(keys, redriveKeys(o, img, listings, logs)...)
 	}
 	positions := o.Positions(ctx, keys)
 	for i, key := range keys {
 		id := protocol.TopicIDPartition{ID: key.TopicID, Partition: key.Partition}
 		p := permits[id]
 		h := unfinishedFrom(p.log, reader{key.Group, img.Config(config.Group, key.Group), positions[i]})
+		if queue, isRedrive := strings.CutPrefix(key.Group, protocol.RedrivePrefix); isRedrive {
+			h.from = max(h.from, inheritedLetters(img, queue, p.log))
+		}
 		if h.from < p.hold.from {
 			p.hold = h
 			permits[id] = p
@@ -158,7 +162,7 @@ func unfinishedFrom(l *log.Log, r reader) hold {
 		return hold{reason: sharestatus.KeptUnavailable}
 	case r.Unfinished != protocol.NoOffset:
 		return hold{l.OffsetOf(log.Hold{Offset: r.Unfinished, Epoch: r.WrittenIn}), sharestatus.KeptUnfinished, r.name}
-	case strings.TrimSpace(config.Values{Override: r.configs}.String("share.auto.offset.reset")) == "latest":
+	case r.isQueue() && config.Values{Override: r.configs}.String("share.auto.offset.reset") == "latest":
 		return hold{from: log.NotHeld} // its jobs are yet to come
 	}
 	return hold{reason: sharestatus.KeptNotStarted, group: r.name}

@@ -70,6 +70,8 @@ type Options struct {
 	MayFinish func(img *image.Image, group, topic string) bool
 	// HasConsumer is authz.Authorizer.HasConsumer.
 	HasConsumer func(group, topic string) bool
+	// MayWriteLetters reports whether the ACLs let a queue write to its dead-letter topic.
+	MayWriteLetters func(group, topic string) bool
 	// Groups is group.Coordinator.ShareGroupsOf.
 	Groups func(shard int32, topics []string, done func(map[string][]string, error))
 	// Remote calls Trimmer.Serve on another broker.
