@@ -138,7 +138,7 @@ func TestSQSCreatesAndDeletesOnlyWhatIsItsOwn(t *testing.T) {
 func TestSQSAttributesAreTheQueuesConfigs(t *testing.T) {
 	withDirectory(t, 1, func(d directoryTest) {
 		d.create("q", `"VisibilityTimeout":"0","SqsManagedSseEnabled":"false","KmsMasterKeyId":""`, "ok ")
-		d.has("q", `"VisibilityTimeout":"0"`, `"MessageRetentionPeriod":"345600"`, `"MaximumMessageSize":"1048576"`)
+		d.has("q", `"VisibilityTimeout":"0"`, `"MessageRetentionPeriod":"1209600"`, `"MaximumMessageSize":"1048576"`)
 		d.create("q", `"DelaySeconds":"1"`, "different value for attribute DelaySeconds")
 		d.createWithCLI(groupadmin.QueueSpec{Name: "q", Configs: map[string]string{"share.record.lock.duration.ms": "15000"}})
 		d.create("q", `"VisibilityTimeout":"15","DelaySeconds":"0"`, "ok ")
@@ -266,7 +266,7 @@ func TestSQSCreateQueueInheritsNothingFromAHalfDeletedQueue(t *testing.T) {
 		_, err := kadm.NewClient(d.kafka).DeleteTopic(d.Context(), "q")
 		d.check(err)
 		d.create("q", `"VisibilityTimeout":"7"`, "ok ")
-		d.has("q", `"MessageRetentionPeriod":"345600"`, `"DelaySeconds":"0"`, `"VisibilityTimeout":"7"`)
+		d.has("q", `"MessageRetentionPeriod":"1209600"`, `"DelaySeconds":"0"`, `"VisibilityTimeout":"7"`)
 		d.send("q", "a")
 		d.take("q", strings.Repeat("a ", 6), lease.Release)
 	})
@@ -300,5 +300,19 @@ func TestSQSGivesUpABacklogOnlyForAUserWhoMayReadOrDeleteIt(t *testing.T) {
 		d.holds("q", 1)
 		d.grant(kadm.NewACLs().Allow("User:ops").Topics("q"), kadm.OpDelete)
 		ops.expect("DeleteQueue", `"QueueUrl":"q"`, "ok ")
+	})
+}
+
+func TestSQSMessagesExpireOnlyIfAClientHasAskedForThat(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("default", "", "ok ")
+		d.create("chosen", `"MessageRetentionPeriod":"345600"`, "ok ")
+		for queue, want := range map[string]string{"default": "", "chosen": "345600000"} {
+			set, _, err := groupadmin.GroupConfigs(d.Context(), d.kafka, queue)
+			d.check(err)
+			if got := set["ottla.share.ttl.ms"]; got != want {
+				d.Errorf("queue %s has the TTL %q, want %q", queue, got, want)
+			}
+		}
 	})
 }

@@ -133,10 +133,14 @@ func (e *edit) setVisibility(timeout time.Duration) {
 	e.group[unused] = nil
 }
 
-// setRetention never shortens the retention of a topic that exists: other groups may read it.
 func (e *edit) setRetention(period time.Duration) {
 	e.set(ttlConfig, period.Milliseconds())
 	e.set(ttlActionConfig, "drop")
+	e.keepRecordsFor(period)
+}
+
+// keepRecordsFor never shortens the retention of a topic that exists: other groups may read it.
+func (e *edit) keepRecordsFor(period time.Duration) {
 	delete(e.topics[e.q.Topic], retentionConfig) // that of the default period
 	kept := e.q.topic.Int(retentionConfig)
 	tooShort := kept >= 0 && kept < period.Milliseconds() && !config.UntilFinished(e.q.topic.Override)

@@ -22,7 +22,7 @@ import (
 const (
 	maxNameLength    = 80
 	nameCharacters   = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
-	defaultRetention = 4 * 24 * time.Hour
+	defaultRetention = 4 * 24 * time.Hour // of the topic, which waits for unfinished messages
 )
 
 type createRequest struct {
@@ -182,8 +182,8 @@ func (e *edit) setDefaults(fifo bool) {
 			e.setOnTopic(name, batchBytesConfig, newTopicBatchBytes)
 		}
 	}
-	if e.topicIsNew() || e.q.topic.Bool(ownedConfig) { // the backlog of any other topic must not expire
-		e.setRetention(max(defaultRetention, e.q.group.Millis(ttlConfig)))
+	if e.topicIsNew() || e.q.topic.Bool(ownedConfig) { // unlike in SQS, no message expires unless a client asks
+		e.keepRecordsFor(max(defaultRetention, e.q.group.Millis(ttlConfig)))
 	}
 	if !config.IsQueue(e.q.group.Override) {
 		e.set(deliveryLimitConfig, unlimitedDeliveries)
