@@ -4,9 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -65,35 +63,6 @@ func TestQueuePush(t *testing.T) {
 
 	b.says(t, "", "queue delete jobs")
 	b.says(t, "", "queue create jobs --push-timeout 1s", "no effect without --push")
-}
-
-func TestQueuePushOutlastsAnOutage(t *testing.T) {
-	for _, status := range []int{http.StatusServiceUnavailable, http.StatusInternalServerError} {
-		t.Run(strconv.Itoa(status), func(t *testing.T) {
-			var requests atomic.Int32
-			accepted := make(chan struct{}, 100)
-			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-				if requests.Add(1) <= 12 { // more than all records have deliveries
-					w.WriteHeader(status)
-				} else {
-					accepted <- struct{}{}
-				}
-			}))
-			t.Cleanup(server.Close)
-			b := startBroker(t)
-			b.says(t, "", "config set cluster ottla.push.allow="+server.Listener.Addr().String())
-			b.says(t, "", "queue create jobs -p 1 --backoff 1ms --max-deliveries 3 --push-concurrency 1")
-			b.says(t, "a\nb\nc\n", "produce jobs")
-			b.says(t, "", "queue create jobs --push "+server.URL)
-			for range 3 {
-				select {
-				case <-accepted:
-				case <-time.After(time.Minute):
-					t.Fatalf("these became dead letters: %q", b.says(t, "", "consume dlq.jobs -e"))
-				}
-			}
-		})
-	}
 }
 
 func TestQueuePushReadsAsTheUserWhoSetItsURL(t *testing.T) {

@@ -54,7 +54,7 @@ func (l *messageLoad) servePush(w http.ResponseWriter, req *http.Request) {
 	d := history.Delivery{Value: string(body), Count: int16(count), Asked: now, Received: now}
 	elapse(rand.N(100 * time.Millisecond)) // so that kills find requests under way
 	if d.Ack, d.Sent = ackFor(d), time.Now().UnixNano(); d.Ack != history.Accept {
-		w.WriteHeader(http.StatusUnprocessableEntity) // so that the last jobs, which all fail, are no outage
+		w.WriteHeader(http.StatusInternalServerError)
 	}
 	l.record(history.Reception{Delivery: d, ID: req.Header.Get("Webhook-Id"), Response: l.responses.Add(1)})
 }

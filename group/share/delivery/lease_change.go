@@ -48,7 +48,7 @@ func (p *partition) changeLease(now int64, c lease.Change) (write uint64, err er
 }
 
 func checkChange(c lease.Change) error {
-	if c.Action < lease.Accept || c.Action > lease.Postpone {
+	if c.Action < lease.Accept || c.Action > lease.Return {
 		return protocol.Errorf(kerr.InvalidRequest, "Unknown action %d on a lease.", c.Action)
 	}
 	return checkDuration(c.Duration)

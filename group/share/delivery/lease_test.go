@@ -62,7 +62,7 @@ func TestBadDemandsAreRefused(t *testing.T) {
 	withLeases(t, func(t *testing.T, b *leaseBench) {
 		b.expectNone(t.Context(), forAnHour(0), kerr.InvalidRequest)
 		b.expectNone(t.Context(), lease.Demand{MaxRecords: 1, Duration: 13 * time.Hour}, kerr.InvalidRequest)
-		b.change(lease.Record{}, lease.Postpone+1, kerr.InvalidRequest)
+		b.change(lease.Record{}, lease.Return+1, kerr.InvalidRequest)
 		b.o.CheckLeases = func() error { return kerr.UnsupportedVersion }
 		b.expectNone(t.Context(), forAnHour(1), kerr.UnsupportedVersion)
 	})

@@ -96,19 +96,3 @@ func TestLeasesWorkAtTheHighestDeliveryCount(t *testing.T) {
 	p.restart()
 	p.expectLeases(2, "[1]")
 }
-
-func TestAPostponedRecordWaitsAndKeepsItsDeliveries(t *testing.T) {
-	p := newPartition(t, func(s *Settings) { s.DeliveryLimit, s.Backoff, s.BackoffMs = 2, BackoffFixed, 1000 })
-	p.append(1)
-	first := p.expectLeases(1, "[0]")[0]
-	for last, i := first, 0; i < 5; i++ {
-		p.expectChange(last, lease.Postpone, nil)
-		p.expectChange(last, lease.Postpone, lease.ErrEnded)
-		p.restart()
-		p.expectLeases(1, "[]")
-		p.wait(1000)
-		last = p.expectLeases(1, "[0]")[0]
-		expectEqual(t, "count", last.DeliveryCount, 2)
-		expectEqual(t, "incarnation", last.Incarnation, first.Incarnation)
-	}
-}

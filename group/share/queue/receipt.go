@@ -73,24 +73,20 @@ func (m *Machine) finishAccepted(s *span) {
 	m.scheduler.returned(s.first, s.last)
 }
 
-// reschedule applies Extend, Release, Return and Postpone.
+// reschedule applies Extend, Release and Return.
 func (m *Machine) reschedule(s *span, c lease.Change) error {
 	if c.Action == lease.Extend && !m.settings.KeyOrder {
 		c.DeliveryCount = s.count // as in SQS, an older receipt changes the latest lease
 	}
-	held, failed := s.leasedTo(c.Receipt), c.Action == lease.Release || c.Action == lease.Postpone
+	held := s.leasedTo(c.Receipt)
 	switch {
 	case !held && s.accepted:
 		return lease.ErrFinished
-	case !held && (!s.idle() || s.untilMs > m.now || s.count != c.DeliveryCount || failed):
+	case !held && (!s.idle() || s.untilMs > m.now || s.count != c.DeliveryCount || c.Action == lease.Release):
 		return lease.ErrEnded // a backoff is not cut short
 	case c.Action == lease.Return:
 		m.undeliver(s)
-	case c.Action == lease.Postpone && !s.accepted:
-		m.totals.Released++
-		s.count = max(1, s.count-1)
-		m.makeAvailable(s, m.settings.retryAtMs(m.now, s.count))
-	case failed:
+	case c.Action == lease.Release:
 		if m.totals.Released++; !m.retire(s) {
 			m.makeAvailable(s, m.settings.retryAtMs(m.now, s.count))
 		}

@@ -50,7 +50,7 @@ func pushFinding(topic string, s *sharestatus.Push) (f QueueFinding, failing boo
 	case s.Throttled:
 		return newFinding(fmt.Sprintf("Pushes to %s keep failing: %s.", s.Destination, s.Error),
 			"Check the endpoint. Until it accepts a record, the broker starts one new one a second, or up to "+
-				"20 if the endpoint rejects them. Only rejected records use up their deliveries meanwhile."), true
+				"20 if the endpoint rejects them."), true
 	}
 	return newFinding(fmt.Sprintf("The last push to %s failed: %s.", s.Destination, s.Error),
 		"A record is tried again after its backoff, up to the queue's delivery limit."), true

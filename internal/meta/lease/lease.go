@@ -93,9 +93,6 @@ const (
 	Release
 	// Return ends the lease of a record that reached no consumer. It does not count as a delivery.
 	Return
-	// Postpone is Release for a failure that is not the record's. The backoff applies, but the delivery limit does not,
-	// and only a record's first delivery counts, so that it keeps its Incarnation and lets new records pass.
-	Postpone
 )
 
 // The errors of a Change and of Lease.

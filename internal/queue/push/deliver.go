@@ -47,9 +47,7 @@ func (q *queue) deliver(d *delivery, now time.Time) (_ lease.Action, isKnown boo
 		return lease.Return, true
 	default:
 		q.p.totals.failed.Add(1)
-		if isOutage := q.health.failed(d, p); isOutage {
-			return lease.Postpone, true
-		}
+		q.health.failed(d, p)
 		return lease.Release, true
 	}
 }

@@ -35,7 +35,6 @@ type world struct {
 	denial      error
 	backlog     map[string]int
 	retries     int // how many of the backlog's first records have failed before
-	nextOffset  protocol.Offset
 	leaseDelay  time.Duration
 	changeDelay time.Duration
 	leaseEnd    time.Time
@@ -77,19 +76,16 @@ func (w *world) run(d time.Duration, change func()) {
 	synctest.Wait()
 }
 
-func (w *world) expect(accepted, failed int, problem string) {
+func (w *world) expect(accepted, released int, problem string) {
 	w.t.Helper()
 	s := w.pusher.Status("q", protocol.TopicID{})
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if text := s.Refused + s.Error; w.changes[lease.Accept] != accepted || w.failures() != failed ||
+	if text := s.Refused + s.Error; w.changes[lease.Accept] != accepted || w.changes[lease.Release] != released ||
 		!strings.Contains(text, problem) || problem == "" && text != "" || strings.Contains(s.Destination+text, "hush") {
-		w.t.Errorf("got %v and %+v, want %d accepted, %d failed and %q", w.changes, s, accepted, failed, problem)
+		w.t.Errorf("got %v and %+v, want %d accepted, %d released and %q", w.changes, s, accepted, released, problem)
 	}
 }
-
-// failures needs w.mu.
-func (w *world) failures() int { return w.changes[lease.Release] + w.changes[lease.Postpone] }
 
 func (w *world) locked(f func()) {
 	w.mu.Lock()
@@ -126,10 +122,6 @@ func (w *world) Lease(_ context.Context, d lease.Demand) (records []lease.Record
 		if records = make([]lease.Record, min(d.MaxRecords, w.backlog[d.Group])); len(records) > 0 {
 			w.backlog[d.Group] -= len(records)
 			w.leaseEnd, delay = time.Now().Add(d.Duration), w.leaseDelay
-		}
-		for i := range records {
-			records[i].Offset = w.nextOffset
-			w.nextOffset++
 		}
 		for i := range min(len(records), w.retries) {
 			records[i].DeliveryCount = 2

@@ -3,16 +3,13 @@ package push
 import (
 	"cmp"
 	"log/slog"
-	"net/http"
 	"sync"
 	"time"
-
-	"ottla/protocol"
 )
 
-// After throttleAfter failures in a row a queue sends single probes, with a pause that doubles. Unless the endpoint is
-// certainly at fault, a retry that costs a delivery counts neither as a failure nor as a probe: it is first in line,
-// and would hold up the good records.
+// After throttleAfter failures in a row a queue sends single probes, with a pause that doubles, so that a broken
+// endpoint does not use up the deliveries of a whole backlog. Unless the endpoint is certainly at fault, retries
+// count neither as failures nor as probes: they are first in line, and would hold up the good records.
 const (
 	throttleAfter       = 10
 	firstProbePause     = 100 * time.Millisecond
@@ -22,11 +19,6 @@ const (
 	// double about every three seconds. It may reject everything after a bad release, so minRejectionPause still
 	// bounds how fast a backlog becomes dead letters.
 	rejectionPause, minRejectionPause = 4 * time.Second, 50 * time.Millisecond
-	// In an outage retries never end, so they have to be probes too. The queue leases at most retriesPerProbe of them
-	// between two new records, and that many are exempt, so that a good record behind bad ones waits no longer.
-	retriesPerProbe = 2
-	// maxFailing bounds health.failing. Beyond it, every failure counts as part of the outage.
-	maxFailing = 10_000
 
 	logInterval = time.Minute
 )
@@ -59,12 +51,6 @@ type problem struct {
 	blame       blame
 }
 
-// recordID names a record of a queue.
-type recordID struct {
-	partition protocol.TopicIDPartition
-	offset    protocol.Offset
-}
-
 // health keeps a queue's problems, logs them, and throttles the queue.
 type health struct {
 	logger *slog.Logger
@@ -73,12 +59,9 @@ type health struct {
 	refusal, lease, request problem
 	failures                int // requests in a row
 	rejections              int // those of them with blameRejected
-	retries                 int // of the outage, started since the last probe
 	probePause              time.Duration
 	probedAt                time.Time
 	startedAt, loggedAt     time.Time
-	// failing has the records that have failed since the last success, unless the endpoint has blamed them.
-	failing map[recordID]bool
 }
 
 // set needs h.mu.
@@ -111,7 +94,6 @@ func (h *health) reset() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.request, h.failures, h.rejections, h.probePause = problem{}, 0, 0, firstProbePause
-	h.retries, h.failing = 0, nil
 }
 
 // counts reports whether a delivery says something about the endpoint. It needs h.mu.
@@ -119,62 +101,25 @@ func (h *health) counts(d *delivery) bool {
 	return d.DeliveryCount <= 1 || h.request.blame == blameEndpoint
 }
 
-// failed reports whether the failure is part of an outage, and so must not cost the record a delivery.
-func (h *health) failed(d *delivery, p problem) (isOutage bool) {
+func (h *health) failed(d *delivery, p problem) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.set(&h.request, p)
-	if p.blame == blameOnlyRecord {
-		return false
+	if p.blame == blameOnlyRecord || !h.counts(d) {
+		return
 	}
-	if p.blame != blameRejected {
-		isOutage = h.isOutage(d, p)
-		if h.failing == nil {
-			h.failing = map[recordID]bool{}
-		}
-		if len(h.failing) < maxFailing {
-			h.failing[recordID{d.Partition, d.Offset}] = true
-		}
+	h.failures++
+	if p.blame == blameRejected {
+		h.rejections++
 	}
-	if isOutage || h.counts(d) {
-		h.failures++
-		if p.blame == blameRejected {
-			h.rejections++
-		}
-	}
-	return isOutage
-}
-
-// isOutage reports whether a failure that the endpoint has not blamed on the record says nothing about that record. It
-// needs h.mu.
-func (h *health) isOutage(d *delivery, p problem) bool {
-	switch {
-	case p.cause == causeConnection && p.blame == blameEndpoint: // the endpoint has not seen the record
-		return true
-	case p == statusProblem(http.StatusTooManyRequests): // a rate limit lets some records pass, and picks them by chance
-		return true
-	case d.DeliveryCount <= 1 && h.failures >= throttleAfter, len(h.failing) >= maxFailing:
-		return true
-	case !h.failing[recordID{d.Partition, d.Offset}]: // another record may have succeeded since its last attempt
-		return false
-	}
-	// A record that fails alone may be all that can be sent, because it blocks its key.
-	return p.blame == blameEndpoint || len(h.failing) > 1
 }
 
 func (h *health) started(d *delivery) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.startedAt = time.Now()
-	if !h.counts(d) {
-		if h.isOutage(d, h.request) {
-			h.retries++
-		}
-		if h.retries <= retriesPerProbe {
-			return
-		}
+	if h.startedAt = time.Now(); !h.counts(d) {
+		return
 	}
-	h.retries = 0
 	if h.probedAt = h.startedAt; h.failures >= throttleAfter {
 		h.probePause = min(2*h.probePause, maxOutageProbePause)
 	}

@@ -90,11 +90,11 @@ func TestAnOutageSparesTheBacklog(t *testing.T) {
 		w.run(time.Minute, func() { w.backlog["q"], w.retries = 500, 100 })
 		var failed int
 		w.run(maxOutageProbePause+time.Second, func() {
-			failed = w.failures()
+			failed = w.changes[lease.Release]
 			status.Store(http.StatusOK)
 		})
 		if w.expect(500-failed, failed, ""); failed > 40 {
-			w.t.Errorf("%d requests have failed", failed)
+			w.t.Errorf("%d deliveries were used up", failed)
 		}
 	})
 }
@@ -220,7 +220,7 @@ func TestRecordsLeasedAheadSpendNoAttemptInAnOutage(t *testing.T) {
 		w.pusher.budget.total = 128 << 20
 		w.run(20*time.Millisecond, func() { w.backlog["q"] = 1000 })
 		w.locked(func() {
-			if w.changes[lease.Return] == 0 || w.failures() > 16+throttleAfter {
+			if w.changes[lease.Return] == 0 || w.changes[lease.Release] > 16+throttleAfter {
 				w.t.Errorf("the leases have ended with %v", w.changes)
 			}
 		})

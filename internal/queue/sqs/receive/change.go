@@ -42,10 +42,10 @@ func (q *queue) change(ctx context.Context, changes []lease.Change) []error {
 	}
 }
 
-// mayRepeat reports whether to try a change again. A Return or Postpone that took effect gives the next
-// delivery the same receipt, so a second one could end another consumer's lease.
+// mayRepeat reports whether to try a change again. A Return that took effect gives the next delivery the same
+// receipt, so a second one could end another consumer's lease.
 func mayRepeat(a lease.Action, err error) bool {
-	if a == lease.Return || a == lease.Postpone {
+	if a == lease.Return {
 		return errors.Is(err, relay.ErrNotSent) || errors.Is(err, kerr.LeaderNotAvailable)
 	}
 	return retriable(err)
