@@ -38,7 +38,12 @@ func (i *Image) keepTableRetentionRecords(id protocol.TopicID) []*record.Record 
 	return i.ownerRecords(tableRetentions, id.String(), strconv.FormatInt(i.TableRetentionMs(id), 10))
 }
 
+// UnsetTableRetentionRecords returns the records that stop the expiry of a table whose topic is deleted for good.
+func (i *Image) UnsetTableRetentionRecords(id protocol.TopicID) []*record.Record {
+	return i.ownerRecords(tableRetentions, id.String(), "")
+}
+
 // TableRemovalRecords returns the records that forget a table, with its internal config.
 func (i *Image) TableRemovalRecords(id protocol.TopicID) []*record.Record {
-	return append(i.ownerRecords(tableRetentions, id.String(), ""), record.Of(&record.TableRemoval{TopicId: id[:]}))
+	return append(i.UnsetTableRetentionRecords(id), record.Of(&record.TableRemoval{TopicId: id[:]}))
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"ottla/internal/base/tableconfig"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/meta/iceberg/state"
 	"ottla/protocol"
@@ -27,6 +28,7 @@ func (p *plan) fitTables(ctx context.Context) error {
 		case err != nil:
 			return fmt.Errorf("read table %s: %w", t.Name(), err)
 		case !p.isAhead(stored):
+			p.unsetOutdatedRetention(t)
 			continue
 		case p.o.At.IsZero():
 			p.warn("table %s keeps rows that its topic has lost, so a partition and offset can occur twice in it",
@@ -42,6 +44,18 @@ func (p *plan) fitTables(ctx context.Context) error {
 		p.edit(p.image.TableRemovalRecords(t.ID)...)
 	}
 	return nil
+}
+
+// unsetOutdatedRetention keeps the rows of a table without a topic if its retention has changed after the moment,
+// because no command can change it in the new cluster. One that has not changed stays: the user wants those rows gone.
+func (p *plan) unsetOutdatedRetention(t *state.Table) {
+	unset := p.image.UnsetTableRetentionRecords(t.ID)
+	if len(unset) == 0 || p.image.TableRetentionMs(t.ID) == p.last().Image.TableRetentionMs(t.ID) {
+		return
+	}
+	p.warn("the rows of table %s no longer expire, because its topic is not restored, and %s has changed after the "+
+		"moment. `ottla table drop %[1]s` deletes them", t.Name(), tableconfig.RetentionMs)
+	p.edit(unset...)
 }
 
 // storedTable returns the state from which the new cluster would continue a table.
