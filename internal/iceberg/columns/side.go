@@ -19,11 +19,11 @@ const (
 	headersReason   = "the record has "
 )
 
-// RejectShortened is Reject for a record that was cut to stay below limit. The row's value is the record's compressed
-// batch, because the topic will delete the only other whole copy.
+// RejectShortened is Reject for a record that was cut to stay below limit. The row's value is a compressed batch
+// with the record, because the topic will delete the only other whole copy.
 func (c *Converter) RejectShortened(r Record, limit int, whole []byte) Row {
 	r.Value = whole
-	return c.reject(&r, fmt.Errorf(shortenedReason+"%d bytes, and the value is its whole batch", limit))
+	return c.reject(&r, fmt.Errorf(shortenedReason+"%d bytes, and the value is a batch with the whole record", limit))
 }
 
 // rejectHeaders is Reject for a record with more than maxHeaders. The row's value is a new batch, because thousands

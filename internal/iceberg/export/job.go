@@ -10,6 +10,7 @@ import (
 	"ottla/internal/base/mem"
 	"ottla/internal/iceberg/columns"
 	"ottla/log/batch"
+	"ottla/protocol"
 )
 
 const (
@@ -103,7 +104,7 @@ func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.He
 		}
 		var row columns.Row
 		if shortened {
-			row = j.converter.RejectShortened(j.record, limit, whole)
+			row = j.converter.RejectShortened(j.record, limit, withoutNeighbours(h, whole, r.Offset, limit))
 		} else if row, stop = j.converter.Convert(reading, &j.record); stop != nil {
 			return false
 		}
@@ -121,6 +122,22 @@ func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.He
 		j.files.add(storing, j.converter.RejectBatch(&j.record, h.LastOffset(), malformed))
 	}
 	return stop
+}
+
+// withoutNeighbours returns a batch with only the record at offset, so that the side table keeps no value of another
+// key beyond its deletion. It returns the whole batch if the node lacks the memory for that, or if the batch is
+// malformed, which readBatch reports.
+func withoutNeighbours(h *batch.Header, whole []byte, offset protocol.Offset, limit int) []byte {
+	if h.Count == 1 {
+		return whole
+	}
+	only, err := batch.Thin(nil, whole, batch.MaxDecompressed, func(r *batch.Record) (this, later bool) {
+		return r.Offset == offset, r.Offset < offset
+	})
+	if err != nil || len(only) > max(limit, len(whole)) {
+		return whole
+	}
+	return only
 }
 
 // sampleAhead shows the converter the records behind one that needs columns. So one commit adds the columns of many,

@@ -130,7 +130,7 @@ func TestAHugeAndHighlyCompressedRecordIsWholeInTheSideTable(t *testing.T) {
 			if row[offsetAt].Int != int64(offset) || !bytes.Equal(got, want) {
 				t.Fatalf("%s: the row for offset %d is wrong", name, offset)
 			}
-			if offset == c.rejected && !bytes.Contains(row[reasonAt].Bytes, []byte("its whole batch")) {
+			if offset == c.rejected && !bytes.Contains(row[reasonAt].Bytes, []byte("a batch with the whole record")) {
 				t.Errorf("%s: the reason is %q", name, row[reasonAt].Bytes)
 			}
 		}
@@ -144,6 +144,8 @@ func valueIn(t *testing.T, whole []byte, offset int) (value []byte) {
 	err := batch.Visit(whole, batch.MaxDecompressed, func(r *batch.Record) bool {
 		if r.Offset == protocol.Offset(offset) {
 			value = bytes.Clone(r.Value)
+		} else {
+			t.Errorf("the row of offset %d also has offset %d", offset, r.Offset)
 		}
 		return true
 	})
