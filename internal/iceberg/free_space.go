@@ -25,14 +25,14 @@ type sparingBucket struct {
 	writing atomic.Int64 // bytes
 }
 
-// tableBucket returns the store as tables use it, and for a directory export.Options.Room.
-func (p *Parts) tableBucket() (bucket.Bucket, func() int64) {
+// tableBucket returns the store as tables use it, and for a directory export.Options.Room and Options.Spare.
+func (p *Parts) tableBucket() (_ bucket.Bucket, room, spare func() int64) {
 	b, c := p.objects.Guarded, p.objects.Config
 	if u, err := url.Parse(c.URL); err == nil && u.Scheme == "file" {
 		sparing := &sparingBucket{Bucket: b, fs: c.FS, dir: u.Path, minFree: p.MinFree}
-		return sparing, sparing.room
+		return sparing, sparing.room, sparing.spare
 	}
-	return b, nil
+	return b, nil, nil
 }
 
 func (b *sparingBucket) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
@@ -48,6 +48,15 @@ func (b *sparingBucket) Put(ctx context.Context, key string, body io.ReaderAt, s
 }
 
 func (b *sparingBucket) room() int64 {
+	return b.freeAbove(func(minFree, _ int64) int64 { return minFree / 2 })
+}
+
+// spare leaves producers 5 % of the disk above the point at which they are refused.
+func (b *sparingBucket) spare() int64 {
+	return b.freeAbove(func(minFree, total int64) int64 { return minFree + total/20 })
+}
+
+func (b *sparingBucket) freeAbove(reserve func(minFree, total int64) int64) int64 {
 	space, err := b.fs.Space(b.dir)
 	if err != nil || space.Total == 0 { // some mounts report no size, and the write explains a missing store
 		return math.MaxInt64
@@ -56,5 +65,5 @@ func (b *sparingBucket) room() int64 {
 	if minFree < 0 {
 		minFree = log.DefaultFreeMin(space.Total)
 	}
-	return space.Free - minFree/2
+	return space.Free - reserve(minFree, space.Total)
 }

@@ -59,7 +59,7 @@ func (p *Parts) CheckSettings(store bucket.Config) error {
 func (p *Parts) Open(store Store) (*Service, error) {
 	p.objects, p.registered = store, make(chan struct{})
 	askRegistry := export.FailFast(p.Registry)
-	files, room := p.tableBucket()
+	files, room, spare := p.tableBucket()
 	var calls *relay.Relay
 	o := Options{
 		Options: export.Options{
@@ -70,7 +70,7 @@ func (p *Parts) Open(store Store) (*Service, error) {
 			},
 		},
 		Broker: p.ID, StoreURL: store.Config.ReaderURL(), Settings: p.SettingsIn, Logger: p.Logger,
-		Refresh: p.CatchUp, Registered: p.registered,
+		Refresh: p.CatchUp, Registered: p.registered, Spare: spare,
 		Submit: func(ctx context.Context, c state.Change) error {
 			return p.Decide(ctx, decide.TableRequest(c))
 		},

@@ -97,7 +97,7 @@ func (c *committer) planAndCommit(ctx context.Context, img *image.Image, d *draf
 	if err == nil {
 		err = c.widenIfProposed(ctx, d)
 	}
-	if err == nil && base.UpsertMode != "" && (len(d.main.Files) > 0 || base.main.Moved() || d.erases()) {
+	if err == nil && base.UpsertMode != "" && (d.needsUpsert() || d.erases()) {
 		c.s.rounds.without(func() { err = c.upsert(ctx, l, d) })
 	}
 	if err != nil {

@@ -50,6 +50,8 @@ type Options struct {
 	// Registered is closed once the broker may write the store. A round before that would count as a failure.
 	Registered <-chan struct{}
 	Downtime   log.Downtime
+	// Spare, if set, returns how many bytes the store has for work that can wait.
+	Spare func() int64
 }
 
 // Service is a broker's part in all tables. It has no goroutine until the cluster has one.

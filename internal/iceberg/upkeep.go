@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -101,6 +103,9 @@ func (d *draft) erases() bool {
 	return !d.widens && d.base.main.Summary().DeletedRows > 0 && time.Since(last) >= erasureInterval
 }
 
+// needsUpsert reports whether an upsert table has work besides an erasure.
+func (d *draft) needsUpsert() bool { return len(d.main.Files) > 0 || d.base.main.Moved() }
+
 // upsert turns the new files of an upsert table into a change that also removes the rows that they replace.
 func (c *committer) upsert(ctx context.Context, l layout, d *draft) error {
 	if err := c.s.upserts.acquire(ctx); err != nil {
@@ -118,18 +123,38 @@ func (c *committer) upsert(ctx context.Context, l layout, d *draft) error {
 		Converter: columns.NewConverter(c.s.o.Schemas, c.topic, r.Rules, r.Schema),
 		FileBytes: c.s.o.FileBytes, Limit: upsert.DefaultLimit,
 	}
-	erases := d.erases()
-	if erases {
-		commit.EraseUpTo = base.history.Erasure.Version
-	}
-	result, err := upsert.Apply(ctx, commit)
-	if err != nil {
+	if !d.erases() {
+		_, err := d.apply(ctx, commit)
 		return err
 	}
-	d.main.Files, d.main.Overwrite, d.skipped = nil, result.Overwrite, result.Skipped
-	d.next.history.Unavailable += result.Unavailable
-	if erases && !result.ErasesMore {
-		d.next.history.Erasure, d.moved = erasure{time.Now().UnixMilli(), d.next.Version}, true
+	erasing := commit
+	erasing.EraseUpTo, erasing.Spare = base.history.Erasure.Version, math.MaxInt64
+	if c.s.o.Spare != nil {
+		erasing.Spare = c.s.o.Spare() / int64(c.s.o.Jobs) // so many tables can erase at once
 	}
-	return nil
+	erasesMore, err := d.apply(ctx, erasing)
+	if err == nil {
+		if !erasesMore {
+			d.next.history.Erasure, d.moved = erasure{time.Now().UnixMilli(), d.next.Version}, true
+		}
+		return nil
+	}
+	// The round goes on without the erasure, because only a commit expires snapshots, and so frees space.
+	d.skipped = fmt.Errorf("deleted rows are not erased: %w", err)
+	if !d.needsUpsert() {
+		return nil
+	}
+	_, err = d.apply(ctx, commit)
+	return err
+}
+
+// apply gives the draft the result of upsert.Apply, and leaves it unchanged if that fails.
+func (d *draft) apply(ctx context.Context, commit upsert.Commit) (erasesMore bool, _ error) {
+	result, err := upsert.Apply(ctx, commit)
+	if err != nil {
+		return false, err
+	}
+	d.main.Files, d.main.Overwrite, d.skipped = nil, result.Overwrite, errors.Join(d.skipped, result.Skipped)
+	d.next.history.Unavailable += result.Unavailable
+	return result.ErasesMore, nil
 }

@@ -1,11 +1,13 @@
 package iceberg
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
 	"maps"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +16,9 @@ import (
 	"ottla/internal/base/tableconfig"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/iceberg/tabletest"
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/bucket/buckettest"
+	"ottla/internal/storage/status"
 	"ottla/log/batch"
 	"ottla/protocol/config"
 )
@@ -145,40 +150,122 @@ func TestAnUpsertTableDoesNotGrowWithUpdatesAndDeletedKeys(t *testing.T) {
 	})
 }
 
+// deleteAFew fills the table with 200 rows in several files, deletes 20, and returns the others.
+func (w *world) deleteAFew() map[string]string {
+	w.fileBytes = 16 << 10 // so that an erasure takes several commits
+	w.restartAll()
+	want := map[string]string{}
+	for i := range 200 {
+		value := make([]byte, 250)
+		rand.Read(value)
+		want[fmt.Sprint(i)] = hex.EncodeToString(value)
+		w.put(0, 0, fmt.Sprint(i), want[fmt.Sprint(i)])
+	}
+	w.flush()
+	for i := 0; i < 200; i += 10 {
+		delete(want, fmt.Sprint(i))
+		w.put(0, 0, fmt.Sprint(i), "")
+	}
+	w.flush()
+	return want
+}
+
+func (w *world) awaitErasure() {
+	for broker := range worldSize { // spares the test the rounds in between
+		w.service(broker).Close()
+	}
+	time.Sleep(erasureInterval)
+	w.restartAll()
+	time.Sleep(10 * time.Second)
+}
+
+func (w *world) deletedRows() int64 {
+	main, _ := w.mainRows()
+	return main.Summary().DeletedRows
+}
+
 func TestAFewDeletedRowsLeaveTheFilesWithinTwoErasures(t *testing.T) {
 	for _, mode := range []string{config.TableKeyValue, config.TableDisabled} {
 		inWorld(t, 0, []string{tableconfig.Upsert, "true"}, func(w *world) {
-			w.fileBytes = 16 << 10 // so that an erasure takes several commits
-			w.restartAll()
-			want := map[string]string{}
-			for i := range 200 {
-				value := make([]byte, 250)
-				rand.Read(value)
-				want[fmt.Sprint(i)] = hex.EncodeToString(value)
-				w.put(0, 0, fmt.Sprint(i), want[fmt.Sprint(i)])
-			}
-			w.flush()
-			for i := 0; i < 200; i += 10 {
-				delete(want, fmt.Sprint(i))
-				w.put(0, 0, fmt.Sprint(i), "")
-			}
-			w.flush()
+			want := w.deleteAFew()
 			w.setMode(mode)
 			for range 2 {
-				if main, _ := w.mainRows(); main.Summary().DeletedRows < 20 {
-					t.Fatalf("the deleted rows are gone before an erasure has covered their files: %+v", main.Summary())
+				if got := w.deletedRows(); got < 20 {
+					t.Fatalf("only %d deleted rows are left before an erasure has covered their files", got)
 				}
-				for broker := range worldSize { // spares the test the rounds in between
-					w.service(broker).Close()
-				}
-				time.Sleep(erasureInterval)
-				w.restartAll()
-				time.Sleep(10 * time.Second)
+				w.awaitErasure()
 			}
 			w.expectByKey("value", want)
 			tombstones := map[string]int64{config.TableDisabled: 20}[mode] // earlier records may still come
-			if main, _ := w.mainRows(); main.Summary().DeletedRows != tombstones {
-				t.Errorf("%s: want %d deleted rows: %+v", mode, tombstones, main.Summary())
+			if got := w.deletedRows(); got != tombstones {
+				t.Errorf("%s: got %d deleted rows, want %d", mode, got, tombstones)
+			}
+			w.expectNoGarbage()
+
+			before, _ := w.mainRows()
+			w.awaitErasure()
+			if after, _ := w.mainRows(); after.Metadata().CurrentSnapshotID != before.Metadata().CurrentSnapshotID {
+				t.Errorf("%s: an erasure has rewritten files from which it can take nothing", mode)
+			}
+		})
+	}
+}
+
+func TestAnErasurePassesOverATombstoneThatTheSideTableHolds(t *testing.T) {
+	inWorld(t, 0, upsertBySchema, func(w *world) {
+		w.register(closedSchema)
+		w.put(0, 1, "k", "rejected")
+		w.put(0, 2, "k", "")
+		w.flush()
+		before, _ := w.mainRows()
+		w.awaitErasure()
+		w.awaitErasure()
+		after, _ := w.mainRows()
+		if after.Metadata().CurrentSnapshotID != before.Metadata().CurrentSnapshotID || w.deletedRows() != 1 {
+			t.Errorf("the tombstone's file was rewritten: %+v", after.Summary())
+		}
+	})
+}
+
+func TestAnErasureThatLacksSpaceIsReportedAndLetsNewRowsPass(t *testing.T) {
+	for _, cause := range []string{"too little free space", errInjected.Error()} {
+		inWorld(t, 0, []string{tableconfig.Upsert, "true"}, func(w *world) {
+			want := w.deleteAFew()
+			w.awaitErasure()
+			var full atomic.Bool
+			full.Store(true)
+			if cause == errInjected.Error() {
+				w.memory.Before(func(_ context.Context, c buckettest.Call) error {
+					if full.Load() && c.Op == bucket.OpPut && strings.HasSuffix(c.Key, ".parquet") && c.Size > 8<<10 {
+						return errInjected
+					}
+					return nil
+				})
+			} else {
+				w.spare = func() int64 { return map[bool]int64{true: 8 << 10, false: 1 << 20}[full.Load()] }
+			}
+			w.awaitErasure()
+			want["new"] = "row"
+			w.put(0, 0, "new", "row")
+			w.flush()
+			w.expectByKey("value", want)
+			time.Sleep(10 * time.Second)
+			if main, _ := w.mainRows(); len(main.Metadata().Snapshots) != 1 || w.deletedRows() < 15 {
+				t.Errorf("%s: %d snapshots, and %+v", cause, len(main.Metadata().Snapshots), main.Summary())
+			}
+			described := func() status.Table {
+				broker := committerOf(w.service(0).image.Load(), worldTopic)
+				return w.service(int(broker)).committersOf("t")[0].describe(true)
+			}
+			if d := described(); !strings.Contains(d.Maintenance.Error, cause) || d.Commit.Error != "" {
+				t.Errorf("%s: maintenance has %+v, and commits have %+v", cause, d.Maintenance, d.Commit)
+			}
+
+			full.Store(false)
+			time.Sleep(time.Minute)
+			w.expectByKey("value", want)
+			if got, d := w.deletedRows(), described(); got != 0 || d.Maintenance.Error != "" {
+				t.Errorf("%s: with space, %d deleted rows stay, and maintenance has %+v", cause, got, d.Maintenance)
 			}
 			w.expectNoGarbage()
 		})

@@ -49,6 +49,7 @@ type world struct {
 	external      Catalog       // for the next restart
 	fileBytes     int64         // likewise
 	registered    chan struct{} // likewise
+	spare         func() int64  // likewise
 	deleteDelayMs atomic.Int64
 	valueSchema   atomic.Pointer[api.Schema] // the latest of the topic's subject
 	stuckCalls    atomic.Int64
@@ -198,7 +199,7 @@ func (w *world) restart(broker int) {
 		},
 		Registered: w.registered,
 		Broker:     protocol.BrokerID(broker), StoreURL: w.store.URL, Logger: slog.New(slog.DiscardHandler),
-		External: w.external,
+		External: w.external, Spare: w.spare,
 		Settings: func(*image.Image) config.Values {
 			return config.Values{Static: map[string]string{
 				"ottla.iceberg.commit.interval.ms": "500", "ottla.iceberg.snapshot.retention.ms": "3000",

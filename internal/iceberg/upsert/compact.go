@@ -19,12 +19,15 @@ import (
 // A file is rewritten when one in deadShare rows is deleted. So an update costs at most three rows.
 const deadShare = 3
 
+var errNoSpare = errors.New("deleted rows are not erased, because the store's disk has too little free space to " +
+	"rewrite their files. Grow the volume, unless expiring snapshots free enough")
+
 // pick returns the files to rewrite. Their size grows with that of the new ones, so that compaction keeps up.
 func (r *rewriter) pick(ctx context.Context) (picked []*file) {
 	if r.Widening != nil {
 		return slices.DeleteFunc(slices.Clone(r.files), func(f *file) bool { return !r.Widening.Affects(f.File) })
 	}
-	budget, tiers := 2*r.FileBytes, map[int]int{}
+	budget, spare, tiers := 2*r.FileBytes, r.Spare, map[int]int{}
 	isSmall := func(f *file) bool { return f.Size < r.FileBytes/16 }
 	for _, f := range r.files {
 		if f.isNew {
@@ -37,15 +40,39 @@ func (r *rewriter) pick(ctx context.Context) (picked []*file) {
 	waste := func(f *file) float64 { return float64(f.deadRows()-f.tombstones) / float64(f.Rows) }
 	mostWasteFirst := func(a, b *file) int { return cmp.Compare(waste(b), waste(a)) }
 	for _, f := range slices.SortedStableFunc(slices.Values(r.files), mostWasteFirst) {
-		wasteful := waste(f)*deadShare >= 1 && (len(f.killed) > 0 || r.mayDropTombstones(ctx))
+		wasteful := budget > 0 && waste(f)*deadShare >= 1 &&
+			(len(f.killed) > 0 || (r.mayDropTombstones(ctx) && r.hasErasable(ctx, f)))
 		overdue := r.EraseUpTo > 0 && len(f.deletes) > 0 && f.Version <= r.EraseUpTo
-		if budget <= 0 {
+		crowded := isSmall(f) && tiers[table.TierOf(f.Size)] >= table.FanIn
+		switch {
+		case budget <= 0:
 			r.result.ErasesMore = r.result.ErasesMore || overdue
-		} else if wasteful || overdue || (isSmall(f) && tiers[table.TierOf(f.Size)] >= table.FanIn) {
-			picked, budget = append(picked, f), budget-f.Size
+		case wasteful || crowded || (overdue && f.Size <= spare && r.hasErasable(ctx, f)):
+			picked, budget, spare = append(picked, f), budget-f.Size, spare-f.Size
+		case overdue && f.Size > spare && !r.result.ErasesMore && r.hasErasable(ctx, f):
+			r.result.ErasesMore, r.result.Skipped = true, errNoSpare
 		}
 	}
 	return picked
+}
+
+// hasErasable reports whether a rewrite would take a deleted row out of an old file.
+func (r *rewriter) hasErasable(ctx context.Context, f *file) bool {
+	index, err := r.store.ReadIndex(ctx, f.File, nil)
+	if err != nil {
+		return true // copyRows reads the index again, and reports the error
+	}
+	erasable := f.deadRows()
+	for at := range index.Len() {
+		if key := index.At(at); key.Effect == datafile.Delete && r.keepsTombstone(ctx, key) {
+			erasable--
+		}
+	}
+	return erasable > 0
+}
+
+func (r *rewriter) keepsTombstone(ctx context.Context, key datafile.Key) bool {
+	return !r.mayDropTombstones(ctx) || r.rejected[key.Hash]
 }
 
 func (c *committer) compact(ctx context.Context) error {
@@ -89,7 +116,7 @@ func (r *rewriter) copyRows(ctx context.Context, f *file) error {
 	return r.store.ReadRows(ctx, f.File, schema, func(at int, row []typed.Value) error {
 		key, stays := index.At(at), !f.dead.has(int32(at))
 		if key.Effect == datafile.Delete { // a new one stays, because the leaders name their ends at different moments
-			stays = f.isNew || !r.mayDropTombstones(ctx) || r.rejected[key.Hash]
+			stays = f.isNew || r.keepsTombstone(ctx, key)
 		}
 		if !stays {
 			return nil

@@ -51,7 +51,8 @@ type Commit struct {
 	FileBytes int64
 	Limit     Limit
 	// EraseUpTo has the commit rewrite the files with any deleted row that this version or an earlier one has added.
-	EraseUpTo int64
+	// It takes them only while all rewritten files fit into Spare bytes.
+	EraseUpTo, Spare int64
 	// Widening, without Files, has the commit rewrite the files that it affects.
 	Widening *columns.Widening
 }
@@ -102,7 +103,7 @@ type committer struct {
 	before  Limit // the table's size
 }
 
-// Apply uploads what the commit needs besides its Files.
+// Apply uploads what the commit needs besides its Files. If it fails, it leaves those for another attempt.
 func Apply(ctx context.Context, commit Commit) (Result, error) {
 	c := &committer{Commit: commit, store: commit.Main.Store()}
 	c.result.Keyed = true
@@ -172,12 +173,12 @@ func (c *committer) finish(ctx context.Context) error {
 			c.result.Added = append(c.result.Added, f.File)
 		}
 	}
-	datafile.Discard(ctx, c.store.Bucket, unused)
 	for _, f := range c.files {
 		if err := c.writeDeletes(ctx, f); err != nil {
 			return err
 		}
 	}
+	datafile.Discard(ctx, c.store.Bucket, unused)
 	return nil
 }
 

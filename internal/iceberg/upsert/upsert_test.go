@@ -1,6 +1,8 @@
 package upsert
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -24,20 +26,21 @@ func must[T any](v T, err error) T {
 
 type fixture struct {
 	*testing.T
-	memory *buckettest.Memory
-	main   *table.Table
-	last   datafile.File
+	memory  *buckettest.Memory
+	main    *table.Table
+	last    datafile.File
+	maxKeys int64
 }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{T: t, memory: buckettest.NewMemory()}
+	f := &fixture{T: t, memory: buckettest.NewMemory(), maxKeys: 3}
 	schema, _ := columns.ForMode(typed.Type{}, config.TableKeyValue)
 	empty := table.New(table.Store{Bucket: f.memory, URL: "s3://b"}, "t")
 	f.main = must(empty.Next(t.Context(), table.Change{Version: 1, Schema: &schema, Spec: &datafile.Spec{}}))
 	return f
 }
 
-// commit puts a row for each letter into a table of at most three keys.
+// commit puts a row for each letter into the table.
 func (f *fixture) commit(keys string) error {
 	ctx, version := f.Context(), f.main.Version()+1
 	schema, _ := f.main.Schema()
@@ -51,7 +54,7 @@ func (f *fixture) commit(keys string) error {
 	f.last = must(f.main.Store().Upload(ctx, w, f.main.Target(version), datafile.Unpartitioned))
 	o, err := Apply(ctx, Commit{
 		Main: f.main, Side: table.New(f.main.Store(), "side"), Version: version, Files: []datafile.File{f.last},
-		FileBytes: 1 << 20, Limit: Limit{Rows: 3, Bytes: 1 << 20},
+		FileBytes: 1 << 20, Limit: Limit{Rows: f.maxKeys, Bytes: 1 << 20},
 	})
 	if err == nil {
 		f.main = must(f.main.Next(ctx, table.Change{Version: version, Now: time.Now(), Overwrite: o.Overwrite}))
@@ -65,6 +68,25 @@ func TestAFullTableTakesUpdatesAndNoFurtherKeys(t *testing.T) {
 	must(0, f.commit("cc"))
 	if err := f.commit("ad"); err == nil || !strings.Contains(err.Error(), "would have 4 keys") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestAFailedCommitLeavesItsFilesForAnotherAttempt(t *testing.T) {
+	f := newFixture(t)
+	f.maxKeys = 5
+	must(0, f.commit("cdefg"))
+	puts := 0
+	f.memory.Before(func(_ context.Context, c buckettest.Call) error {
+		if c.Op != bucket.OpPut {
+			return nil
+		}
+		if puts++; puts == 3 { // the delete file, after the new file and its rewrite
+			return errors.New("the disk is full")
+		}
+		return nil
+	})
+	if err := f.commit("ccc"); err == nil || f.memory.Bytes(f.last.Key) == nil {
+		t.Errorf("got %v, and the files %v", err, f.memory.Keys(""))
 	}
 }
 
