@@ -37,7 +37,10 @@ func TestThePlainMigrationWorksWithAnyAuthorizers(t *testing.T) {
 		case from == "none" || to == "none":
 			r.expectSameBatches("t", 0)
 		case to == "closed":
-			r.expectACLs(slices.Concat(usual, onCluster[:1])...)
+			r.expectACLs(slices.Concat(usual, onCluster[:1], []string{
+				"allow root create cluster kafka-cluster", "allow root describe cluster kafka-cluster",
+				"allow root describe_configs cluster kafka-cluster", "allow root idempotent_write cluster kafka-cluster",
+			})...)
 		default:
 			r.expectACLs(usual...)
 		}

@@ -214,7 +214,7 @@ func TestMirrorPlanCountsAndWarns(t *testing.T) {
 		req.DryRun = true
 		plan := r.must(req).Plan
 		if len(plan.Topics) != 1 || plan.Topics[0].Records != 20 || plan.Topics[0].Bytes <= 0 || plan.Groups != 1 ||
-			plan.ACLs != 6 || !slices.Equal(plan.UsersToCreate, []string{"bob", "mirror"}) {
+			plan.ACLs != 10 || !slices.Equal(plan.UsersToCreate, []string{"alice", "bob", "mirror"}) {
 			t.Errorf("got %+v", plan)
 		}
 		r.expectFindings(plan.Warnings, "local.retention.ms=1000", "enforces none", "also match topic ours",

@@ -17,6 +17,25 @@ func administers(a acl.ACL) bool {
 	return onCluster(a) && a.Permission == acl.Allow && (covers(a, protocol.OpAlter) || covers(a, protocol.OpAlterConfigs))
 }
 
+// withPartsOfAll returns a copy of the ACLs, and adds the operations that applications need for each Allow of All on
+// the cluster. That Allow is never chosen, but stays listed so that an earlier copy of it is not revoked.
+func withPartsOfAll(listed []acl.ACL) []acl.ACL {
+	all, seen := slices.Clone(listed), setOf(listed)
+	for _, a := range listed {
+		if !administers(a) || a.Operation != protocol.OpAll {
+			continue
+		}
+		for _, a.Operation = range []protocol.Operation{
+			protocol.OpCreate, protocol.OpDescribe, protocol.OpDescribeConfigs, protocol.OpIdempotentWrite,
+		} {
+			if !seen[a] {
+				all = append(all, a)
+			}
+		}
+	}
+	return all
+}
+
 // unfiltered reports whether the mirror has no patterns, so that this cluster is to replace the source.
 func (v *view) unfiltered() bool { return v.allTopics() && v.mirror.Settings.Groups == "" }
 

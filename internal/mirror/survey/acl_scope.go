@@ -52,8 +52,9 @@ func (v *view) scope(listed []acl.ACL) *aclScope {
 	slices.Sort(s.promoted)
 	slices.Sort(s.foreign)
 	s.copied = slices.Collect(v.img.MirrorACLs(v.mirror.Name).All())
+	listed = withPartsOfAll(listed)
 	s.withheld = s.lockingOut(listed)
-	s.confine(without(slices.Clone(listed), s.withheld))
+	s.confine(without(listed, s.withheld))
 	for _, a := range slices.Concat(s.listed, s.copied) {
 		if a.Resource == protocol.ResourceTopic && a.Permission == acl.Allow && s.selectsTopics(a.Pattern) {
 			s.noteGrant(a)

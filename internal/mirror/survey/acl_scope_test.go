@@ -77,12 +77,42 @@ func TestTheSourcesAdministratorsAreNotCopied(t *testing.T) {
 	copied := parseACLs(t, "allow app create"+on, "allow monitor describe"+on, "deny intern alter"+on)
 	listed := append(parseACLs(t, "allow a all"+on, "allow b alter"+on, "allow c alter_configs"+on), copied...)
 	s := testView(t, state.Settings{}).scope(listed)
-	if got := s.chosen(); !slices.Equal(got, copied) {
+	parts := parseACLs(t,
+		"allow a create"+on, "allow a describe"+on, "allow a describe_configs"+on, "allow a idempotent_write"+on)
+	if got := s.chosen(); !slices.Equal(got, slices.Concat(copied[:2], parts, copied[2:])) {
 		t.Errorf("got %q", got)
 	}
 	s.copied = listed // by release 1.0: an upgrade must lock no operator out
 	if got := s.revoked(); len(got) > 0 {
 		t.Errorf("revoked %q", got)
+	}
+}
+
+func TestThePartsOfAllOnTheClusterFollowTheSource(t *testing.T) {
+	const on = " cluster kafka-cluster"
+	listed := parseACLs(t, "allow app all"+on, "allow app create"+on, "deny app describe"+on, "deny intern all"+on)
+	parts := parseACLs(t, "allow app describe"+on, "allow app describe_configs"+on, "allow app idempotent_write"+on)
+	v := testView(t, state.Settings{})
+	s := v.scope(listed)
+	chosen := s.chosen()
+	if !slices.Equal(chosen, slices.Concat(listed[1:2], parts, listed[2:])) {
+		t.Errorf("got %q", chosen)
+	}
+	report := fmt.Sprint(s.leftOut(sourceACLs{valid: listed}, chosen))
+	if !strings.Contains(report, "(1): they would make administrators") {
+		t.Errorf("reported %s", report)
+	}
+	s.copied = chosen
+	if got := s.revoked(); len(got) > 0 {
+		t.Errorf("revoked %q", got)
+	}
+	s = v.scope(listed[1:])
+	s.copied = chosen
+	if got := s.revoked(); !slices.Equal(got, parts) {
+		t.Errorf("without All: revoked %q", got)
+	}
+	if got := testView(t, state.Settings{Topics: "t"}).scope(listed).chosen(); len(got) > 0 {
+		t.Errorf("with patterns: got %q", got)
 	}
 }
 
