@@ -95,6 +95,8 @@ type planner struct {
 	queueTopics map[string]*topic
 	usedTopics  map[string]bool
 	toolTopics  map[string]owner // those that --prune keeps
+	// deletedUsers lose their ownerships and memberships with their passwords, before teams and groups are set.
+	deletedUsers []string
 }
 
 // NewPlan changes nothing. Its error lists everything that the cluster is known to refuse.

@@ -128,7 +128,7 @@ func (p *planner) planTeams(ctx context.Context) error {
 	listed := map[string]bool{}
 	for _, e := range p.file.Teams {
 		listed[e.Name] = true
-		if live := p.teams.Team(e.Name); !live.Equal(&e.team) {
+		if live := p.teams.Team(e.Name); !live.Equal(&e.team) || !p.withoutDeletedOwners(live).Equal(live) {
 			p.planTeam(ctx, e.line, team.TeamChange{From: live, To: &e.team})
 		}
 	}
@@ -140,11 +140,28 @@ func (p *planner) planTeams(ctx context.Context) error {
 	return nil
 }
 
+// withoutDeletedOwners returns a team, or nil, as it is once the plan has deleted its users.
+func (p *planner) withoutDeletedOwners(live *team.Team) *team.Team {
+	if live == nil {
+		return nil
+	}
+	t := *live
+	t.Owners = slices.DeleteFunc(slices.Clone(live.Owners), func(owner string) bool {
+		name, isUser := strings.CutPrefix(owner, "User:")
+		return isUser && slices.Contains(p.deletedUsers, name)
+	})
+	return &t
+}
+
 func (p *planner) planTeam(ctx context.Context, line int, change team.TeamChange) {
 	trial := change
 	trial.ValidateOnly = true
 	p.check(line, accessadmin.ChangeTeam(ctx, p.client, trial))
-	before, after := teamSettings(change.From), teamSettings(change.To)
+	change.From = p.withoutDeletedOwners(change.From)
+	before, after := teamSettings(trial.From), teamSettings(change.To)
+	if before["owners"] == after["owners"] { // shows an owner who is put back
+		before = teamSettings(change.From)
+	}
 	shown := edits{}
 	for key, value := range after {
 		if value != before[key] {
@@ -228,7 +245,7 @@ func (p *planner) planUserGroup(line int, name string, wanted []string) {
 		}
 		add(revokeLogins, action, "without "+strings.Join(removed, " "), team.GroupChange{Name: name, Remove: removed})
 	}
-	if action, added := "change", without(wanted, live); len(added) > 0 {
+	if action, added := "change", without(wanted, without(live, p.deletedUsers)); len(added) > 0 {
 		if len(live) == 0 {
 			action = "create"
 		}

@@ -131,6 +131,7 @@ func (p *planner) planUserDeletion(ctx context.Context, name string) error {
 	grants = slices.DeleteFunc(grants, func(a accessadmin.ACL) bool {
 		return listed[acl.FromCreation(&a)] || p.prunesACLsOf(p.teamOfACL(a))
 	})
+	p.deletedUsers = append(p.deletedUsers, name)
 	c := Change{Action: "delete", Kind: "user", Name: name}
 	if len(grants) > 0 {
 		c.Detail = "with " + admin.Quantity(len(grants), "Allow ACL")
