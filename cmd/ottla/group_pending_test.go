@@ -16,6 +16,24 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
+// client logs in as the user, and is closed when the test ends.
+func (u queueUser) client(options ...kgo.Opt) *kgo.Client {
+	u.t.Helper()
+	authority, err := os.ReadFile(filepath.Join(u.dir, "ca.pem"))
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(authority)
+	cl, err := kgo.NewClient(append(options, kgo.SeedBrokers(u.address), kgo.DialTLSConfig(&tls.Config{RootCAs: roots}),
+		kgo.SASL(scram.Auth{User: u.name, Pass: u.password}.AsSha256Mechanism()))...)
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	u.t.Cleanup(cl.Close)
+	return cl
+}
+
 // holdOffsets leaves an offset of the group "ledger" in the topic "payments" pending in the transaction "run-1".
 func (u queueUser) holdOffsets() {
 	t := u.t
@@ -25,14 +43,7 @@ func (u queueUser) holdOffsets() {
 			t.Fatal(err)
 		}
 	}
-	authority, err := os.ReadFile(filepath.Join(u.dir, "ca.pem"))
-	check(err)
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(authority)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(u.address), kgo.DialTLSConfig(&tls.Config{RootCAs: roots}),
-		kgo.SASL(scram.Auth{User: u.name, Pass: u.password}.AsSha256Mechanism()), kgo.TransactionalID("run-1"))
-	check(err)
-	t.Cleanup(cl.Close)
+	cl := u.client(kgo.TransactionalID("run-1"))
 	producer, epoch, err := cl.ProducerID(t.Context())
 	check(err)
 	topics, err := kadm.NewClient(cl).ListTopics(t.Context(), "payments")

@@ -3,13 +3,16 @@ package handlers
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/controller/image"
 	"ottla/internal/meta/standing"
+	"ottla/internal/meta/team"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 	"ottla/protocol/config"
@@ -34,6 +37,7 @@ func tellStanding(c *privateCall, question standing.Question) (any, error) {
 		answer.SuperUser = c.Authorizer.IsSuperUser(protocol.Principal{Type: "User", Name: question.User})
 		if question.Mechanism == 0 {
 			answer.Grants, answer.KeepsGrants = s.grantsOf("User:" + question.User)
+			answer.Known = knowsUser(img, question.User)
 		}
 		if stored := img.ScramCredential(question.User, question.Mechanism); stored != nil {
 			digest := sha256.Sum256(stored.StoredKey)
@@ -52,6 +56,20 @@ func tellStanding(c *privateCall, question standing.Question) (any, error) {
 	answer.MayAlter = caller.permits(protocol.OpAlter, protocol.Cluster)
 	answer.SuperUser = c.Authorizer.IsSuperUser(caller.principal)
 	return answer, nil
+}
+
+// knowsUser reports whether the controller has something to end for a deleted user, apart from its credentials.
+func knowsUser(img *image.Image, name string) bool {
+	principal := "User:" + name
+	for _, token := range img.DelegationTokens() {
+		if token.Owner == principal {
+			return true
+		}
+	}
+	ownsTeam := slices.ContainsFunc(img.Teams().Teams(), func(t *team.Team) bool {
+		return slices.Contains(t.Owners, principal)
+	})
+	return ownsTeam || img.Teams().GroupsOf(name) != "" || len(img.DeletedOwnerRecords(map[string]bool{name: true})) > 0
 }
 
 // grantsOf returns the Allows that are deleted with a user, and whether others stay. Those are beyond the caller's

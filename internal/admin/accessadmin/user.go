@@ -141,12 +141,21 @@ func StorePassword(ctx context.Context, cl *kgo.Client, name, password string,
 	return inForce, nil
 }
 
+// askBeforeDeletion returns an empty answer if the broker does not know the question.
+func askBeforeDeletion(ctx context.Context, cl *kgo.Client, name string) (standing.Answer, error) {
+	about, err := StandingCall.Send(ctx, cl, standing.Question{User: name})
+	if errors.Is(err, StandingCall.Ignored) {
+		return about, nil
+	}
+	return about, admin.ToAlter.Cannot("delete user "+name, err, "")
+}
+
 // GrantsOf returns the Allows to delete with a user, so that a new user of the name does not get them. The warning is
 // empty unless others stay. Kafka and release 1.0 name none.
 func GrantsOf(ctx context.Context, cl *kgo.Client, name string) (grants []ACL, warning string, _ error) {
-	about, err := StandingCall.Send(ctx, cl, standing.Question{User: name})
-	if err != nil && !errors.Is(err, StandingCall.Ignored) {
-		return nil, "", admin.ToAlter.Cannot("delete user "+name, err, "")
+	about, err := askBeforeDeletion(ctx, cl, name)
+	if err != nil {
+		return nil, "", err
 	}
 	for _, a := range about.Grants {
 		// Without such an ACL the caller could not delete its password, and without its password not the ACL.
@@ -180,7 +189,9 @@ func DeleteUser(ctx context.Context, cl *kgo.Client, name string, grants ...ACL)
 	case err != nil && !errors.Is(err, errNoAccessKeys):
 		return err
 	case len(keys)+len(credentials)+len(grants) == 0:
-		return errNoUser("delete user", name)
+		if about, err := askBeforeDeletion(ctx, cl, name); err != nil || !about.Known {
+			return cmp.Or(err, errNoUser("delete user", name))
+		}
 	}
 	const aclsPerRequest = 200 // even the longest fit into one request
 	for some := range slices.Chunk(grants, aclsPerRequest) {
@@ -188,11 +199,12 @@ func DeleteUser(ctx context.Context, cl *kgo.Client, name string, grants ...ACL)
 			return fmt.Errorf("user %s is not deleted: %w", name, err)
 		}
 	}
-	if len(keys) == 0 {
+	if len(keys) == 0 && len(credentials) > 0 {
 		return DeletePasswords(ctx, cl, name, credentials)
 	}
-	// The keys go first: a user who deletes itself still needs its password to ask the other brokers.
-	err = changeAccessKeys(ctx, cl, "delete the access keys of "+name, accesskey.Change{User: name, Delete: true})
+	// The keys go first: a user who deletes itself still needs its password to ask the other brokers. For a user
+	// without a password, this request makes the controller end its ownerships and memberships, even if it has no key.
+	err = changeAccessKeys(ctx, cl, "delete user "+name, accesskey.Change{User: name, Delete: true})
 	if err != nil && !errors.Is(err, ErrUnconfirmed) {
 		return err
 	}

@@ -32,4 +32,6 @@ type Answer struct {
 	// others. Both answer a Question without a Mechanism. Release 1.0 leaves them out.
 	Grants      []acl.ACL `json:"grants,omitempty"`
 	KeepsGrants bool      `json:"keeps_grants,omitempty"`
+	// Known answers the same Question: the user owns a team, a queue or a delegation token, or a group lists it.
+	Known bool `json:"known,omitempty"`
 }
