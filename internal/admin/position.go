@@ -26,9 +26,14 @@ type Position struct {
 	Name string
 }
 
-// lowestSpecialTimestamp is the last of the negative timestamps to which ListOffsets gives a meaning,
-// such as -1 for the end and -2 for the start.
-const lowestSpecialTimestamp = -6
+// specialTimes are the negative timestamps to which ListOffsets gives a meaning.
+var specialTimes = map[string]func(*kadm.Client, context.Context, ...string) (kadm.ListedOffsets, error){
+	"@-1": (*kadm.Client).ListEndOffsets,
+	"@-2": (*kadm.Client).ListStartOffsets,
+	"@-3": (*kadm.Client).ListMaxTimestampOffsets,
+	"@-4": (*kadm.Client).ListLocalLogStartOffsets,
+	"@-5": (*kadm.Client).ListLatestRemoteOffsets,
+}
 
 // Span is the offsets of a partition from a position up to the end, which is exclusive.
 type Span struct{ Next, End int64 }
@@ -102,16 +107,18 @@ func listError(topic string, chosen []int32, listed kadm.ListedOffsets, err erro
 // locator returns the function that gives the position's offset in a partition.
 func (p Position) locator(ctx context.Context, adm *kadm.Client,
 	topic string, partitions []int32) (func(partition int32, end int64) int64, error) {
-	if text, isTime := strings.CutPrefix(p.Text, "@"); isTime {
-		ms, err := strconv.ParseInt(text, 10, 64)
-		if isSpecial := err == nil && ms < 0 && ms >= lowestSpecialTimestamp; !isSpecial {
+	if strings.HasPrefix(p.Text, "@") {
+		list := specialTimes[p.Text]
+		if list == nil {
 			t, err := phrase.ParseTime(p.Text, time.Now())
 			if err != nil {
 				return nil, fmt.Errorf("invalid %s %q: %w", p.Name, p.Text, err)
 			}
-			ms = max(t.UnixMilli(), 0)
+			list = func(adm *kadm.Client, ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+				return adm.ListOffsetsAfterMilli(ctx, max(t.UnixMilli(), 0), topics...)
+			}
 		}
-		at, err := adm.ListOffsetsAfterMilli(ctx, ms, topic)
+		at, err := list(adm, ctx, topic)
 		return func(n int32, _ int64) int64 { return at[topic][n].Offset }, listError(topic, partitions, at, err)
 	}
 	n, err := strconv.ParseInt(p.Text, 10, 64)
