@@ -425,3 +425,21 @@ func TestAProducerThatKnowsTheFormerNumberOfPartitionsCannotMisplaceAKey(t *test
 		same(t, "the check has ended", len(produceBy(5)) > before, true)
 	})
 }
+
+func TestARepartitionedTopicKeepsEveryRecordOfAProducerWithoutAcks(t *testing.T) {
+	withRepartition(t, 1, func(t *testing.T, r repartitionRig) {
+		r.createTopic("t", 3)
+		r.expectFinish(r.copyTo(5), topicrestore.Finish{}, "")
+		cl := r.all.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequiredAcks(kgo.NoAck()),
+			kgo.DisableIdempotentWrite())
+		defer cl.Close()
+		keys := strings.Split("abcdefghijkl", "")
+		for _, key := range keys {
+			record := &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte(key)}
+			record.Partition = partitioner.Java.Partition(record.Key, 3)
+			r.check(cl.ProduceSync(t.Context(), record).FirstErr())
+		}
+		time.Sleep(time.Second) // of virtual time, which passes once the broker has handled the requests
+		same(t, "the values", slices.Sorted(slices.Values(valuesOfRecords(r.committedRecords()))), keys)
+	})
+}

@@ -23,14 +23,7 @@ func activeKeyCheck(img *image.Image, t *image.Topic) *topicrestore.KeyCheck {
 	return k
 }
 
-// withKeyCheck puts the topic's check of keys, if it has one, before that of schemas, which may be nil.
-func (b *Batch) withKeyCheck(schemas batch.Checker) batch.Checker {
-	if b.Topic.keys == nil {
-		return schemas
-	}
-	return &keyChecker{b.Topic.keys, b.Partition, schemas}
-}
-
+// keyChecker checks a record's key before its schema.
 type keyChecker struct {
 	*topicrestore.KeyCheck
 	partition int32

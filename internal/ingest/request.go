@@ -111,12 +111,16 @@ func (r *Request) writeHere(b *Batch) (pending *Pending, err error) {
 
 // append allocates nothing for a topic without checks.
 func (r *Request) append(b *Batch) error {
-	if !b.Topic.checked && b.Topic.keys == nil {
+	checksKeys := b.Topic.keys != nil && r.Acks != AcksNone // with acks=0, a refused batch is lost unnoticed
+	if !b.Topic.checked && !checksKeys {
 		return b.Replica.Append(b.Records, r.Acks, b.Options, &b.Info)
 	}
 	return r.withChecker(&b.Topic, func(c batch.Checker) error {
 		o := b.Options
-		o.Checker = b.withKeyCheck(c)
+		o.Checker = c
+		if checksKeys {
+			o.Checker = &keyChecker{b.Topic.keys, b.Partition, c}
+		}
 		return b.Replica.Append(b.Records, r.Acks, o, &b.Info)
 	})
 }
