@@ -60,7 +60,7 @@ type CreatedQueue struct {
 	Leftovers   map[string]*string `json:"-"`
 	Predecessor config.Predecessor `json:"-"`
 
-	// wasLatest says that until now the group's consumers start at the end, although nobody has asked for that.
+	// wasLatest says that until now the group's consumers start at the end, although no user has asked for that.
 	wasLatest bool
 }
 

@@ -48,7 +48,7 @@ var (
 		Advice:  "Delete that queue, or give it the right", Remedy: remedy.ExplainQueue,
 		Ends: "the group has the right, or is deleted"})
 	QueueKeepsRecords = service.add("queue_keeps_records", Row{Severity: Notice, Passes: true, SetUp: true,
-		Meaning: "A topic keeps records beyond retention.ms for jobs or dead letters nobody takes.",
+		Meaning: "A topic keeps records beyond retention.ms for waiting jobs or dead letters.",
 		Advice:  "Start a consumer, or delete the queue",
 		Ends:    "they are taken"})
 	QueueNarrowed = service.add("queue_narrowed", Row{Severity: Notice, Passes: true,

@@ -1,6 +1,6 @@
 package retention
 
-// This file makes the default retention.ms wait for the dead letters that nobody has redriven or discarded. The
+// This file makes the default retention.ms wait for the dead letters that are not yet redriven or discarded. The
 // position of a queue's redrive holds them, as the queue's own position holds its jobs.
 
 import (
@@ -48,7 +48,7 @@ func redriveKeys(o Options, img *image.Image, listings stateListings, logs []*lo
 	return keys
 }
 
-// keepsLetters reports whether a topic takes dead letters, and nobody has chosen its retention.ms. A broker's setting
+// keepsLetters reports whether a topic takes dead letters, and has the default retention.ms. A broker's setting
 // that equals the default is no choice, because Kafka's sample properties have it.
 func keepsLetters(configs map[string]string, l *log.Log) bool {
 	topic := config.Values{Override: configs}
