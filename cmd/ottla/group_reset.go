@@ -72,7 +72,7 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 				`"ottla group list", or name the topics with --topic`, group)
 		}
 		if err == nil {
-			err = f.first.place(c, cl, group, &plan, f.dryRun)
+			err = f.first.check(c, group, plan.Uncommitted, f.dryRun)
 		}
 		if err == nil && !f.dryRun {
 			err = applyReset(c, cl, group, plan)
@@ -91,7 +91,7 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 		if len(plan.OutOfRange) > 0 {
 			warnf(c, "the new offset is outside the log of %s", admin.Abbreviate(plan.OutOfRange))
 		}
-		err = f.out.print(c, resetTable(plan.Before, plan.After, f.out.json()))
+		err = f.out.print(c, resetTable(plan, f.out.json()))
 		if !f.dryRun && !f.out.json() {
 			if plan.Members > 0 || plan.NeverJoined {
 				fmt.Fprintln(c.ErrOrStderr(), plan.Reach())
@@ -105,9 +105,10 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 func (f *resetFlags) plan(ctx context.Context, cl *kgo.Client, group string,
 	exact kadm.Offsets) (groupadmin.ResetPlan, error) {
 	if len(exact) > 0 {
-		return groupadmin.PlanExactReset(ctx, cl, group, exact)
+		return groupadmin.PlanExactReset(ctx, cl, group, exact, f.first.position())
 	}
-	return groupadmin.PlanReset(ctx, cl, group, f.topics, admin.Position{Text: f.where, Name: "--to"})
+	to := admin.Position{Text: f.where, Name: "--to"}
+	return groupadmin.PlanReset(ctx, cl, group, f.topics, to, f.first.position())
 }
 
 func applyReset(c *cobra.Command, cl *kgo.Client, group string, plan groupadmin.ResetPlan) error {
@@ -122,31 +123,33 @@ func applyReset(c *cobra.Command, cl *kgo.Client, group string, plan groupadmin.
 }
 
 // uncommittedFlag says where a running group goes on in the partitions in which it has no valid offset.
-type uncommittedFlag struct{ position string }
+type uncommittedFlag struct{ text string }
 
 func (f *uncommittedFlag) flag(c *cobra.Command) {
-	c.Flags().StringVar(&f.position, "uncommitted", "",
+	c.Flags().StringVar(&f.text, "uncommitted", "",
 		"the `POSITION` for partitions in which a running group has no valid offset: start, end or @TIME")
 }
 
-// place refuses a plan that needs the flag. A dry run only says so.
-func (f *uncommittedFlag) place(
-	c *cobra.Command, cl *kgo.Client, group string, plan *groupadmin.ResetPlan, dryRun bool,
-) error {
-	if f.position != "" {
-		err := plan.PlaceUncommitted(c.Context(), cl, admin.Position{Text: f.position, Name: "--uncommitted"})
-		if err == nil && plan.Uncommitted.IsInDoubt() {
-			fmt.Fprintln(c.ErrOrStderr(), plan.Uncommitted.Outcome())
-		}
-		return err
+func (f *uncommittedFlag) position() admin.Position {
+	if f.text == "" {
+		return groupadmin.LogStart
 	}
-	if !plan.Uncommitted.IsInDoubt() {
+	return admin.Position{Text: f.text, Name: "--uncommitted"}
+}
+
+// check refuses a plan that needs the flag. A dry run only says so.
+func (f *uncommittedFlag) check(c *cobra.Command, group string, u groupadmin.Uncommitted, dryRun bool) error {
+	if !u.IsInDoubt() {
+		return nil
+	}
+	if f.text != "" {
+		fmt.Fprintln(c.ErrOrStderr(), u.Outcome())
 		return nil
 	}
 	err := fmt.Errorf("group %s has no valid offset in %s, so its members could skip records there when they "+
 		"rejoin; nothing was changed. Add --uncommitted start if they read from the earliest offset. If they "+
 		"began at the latest one, give the time when they were started, such as --uncommitted @2h",
-		cell(group), plan.Uncommitted.Partitions())
+		cell(group), u.Partitions())
 	if dryRun {
 		warnf(c, "%v", err)
 		return nil
@@ -161,15 +164,14 @@ func printUndo(c *cobra.Command, purpose, group string, plan groupadmin.ResetPla
 	}
 }
 
-func resetTable(before kadm.OffsetResponses, after kadm.Offsets, withMetadata bool) table {
+func resetTable(plan groupadmin.ResetPlan, withMetadata bool) table {
 	t := table{columns: []string{"topic", "partition", "before", "after"}}
 	if withMetadata {
 		t.columns = append(t.columns, "before metadata")
 	}
-	for _, o := range after.Sorted() {
-		b, ok := before.Lookup(o.Topic, o.Partition)
-		was := knownIf(ok && b.At >= 0, b.At)
-		row := []any{o.Topic, o.Partition, was, knownIf(o.At >= 0, o.At), b.Metadata}
+	for _, o := range plan.After.Sorted() {
+		b := plan.Previous(o.Topic, o.Partition)
+		row := []any{o.Topic, o.Partition, knownIf(b.At >= 0, b.At), knownIf(o.At >= 0, o.At), b.Metadata}
 		t.rows = append(t.rows, row[:len(t.columns)])
 	}
 	return t

@@ -72,7 +72,7 @@ func (f *skipFlags) run(c *cobra.Command, args []string) error {
 }
 
 func (f *skipFlags) skip(c *cobra.Command, cl *kgo.Client, group string) error {
-	plan, err := groupadmin.PlanSkip(c.Context(), cl, group, f.partition, f.offset)
+	plan, err := groupadmin.PlanSkip(c.Context(), cl, group, f.partition, f.offset, f.first.position())
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (f *skipFlags) skip(c *cobra.Command, cl *kgo.Client, group string) error {
 			"consumer has processed them, as one does that commits after each poll, add --from %d",
 			cell(group), plan.Preceding(), plan.First)
 	}
-	if err := f.first.place(c, cl, group, &plan.ResetPlan, f.dryRun); err != nil {
+	if err := f.first.check(c, group, plan.Uncommitted, f.dryRun); err != nil {
 		return err
 	}
 	if !f.dryRun {
@@ -93,7 +93,7 @@ func (f *skipFlags) skip(c *cobra.Command, cl *kgo.Client, group string) error {
 		}
 		return err
 	}
-	t := resetTable(plan.Before, plan.After, f.out.json())
+	t := resetTable(plan.ResetPlan, f.out.json())
 	if f.out.json() {
 		t.columns, t.rows[0] = append(t.columns, "record"), append(t.rows[0], plan.DescribeRecord())
 		return f.out.print(c, t)

@@ -154,7 +154,8 @@ func TestASkipTakesOnlyTheRecordsThatItIsTold(t *testing.T) {
 	b.failsWith(t, skip+"--offset 4", "already past")
 
 	cl := testClient(t, b.address)
-	plan, err := groupadmin.PlanSkip(t.Context(), cl, "billing", protocol.TopicPartition{Topic: "orders"}, 6)
+	plan, err := groupadmin.PlanSkip(t.Context(), cl, "billing", protocol.TopicPartition{Topic: "orders"}, 6,
+		groupadmin.LogStart)
 	if err != nil {
 		t.Fatal(err)
 	}

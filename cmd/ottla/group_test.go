@@ -156,14 +156,15 @@ func TestResetTable(t *testing.T) {
 	after.Add(kadm.Offset{Topic: "t", Partition: 1, At: 0})
 	after.Add(kadm.Offset{Topic: "t", Partition: 0, At: 9})
 	want := [][]any{{"t", int32(0), nil, int64(9)}, {"t", int32(1), int64(5), int64(0)}}
-	if got := resetTable(before, after, false).rows; !reflect.DeepEqual(got, want) {
+	plan := groupadmin.ResetPlan{Before: before, After: after}
+	if got := resetTable(plan, false).rows; !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }
 
 func TestAResetsJSONHasTheOldMetadata(t *testing.T) {
 	before := kadm.OffsetResponses{"t": {0: {Offset: kadm.Offset{Topic: "t", At: 5, Metadata: "old"}}}}
-	got := resetTable(before, kadm.Offsets{"t": {0: {Topic: "t"}}}, true)
+	got := resetTable(groupadmin.ResetPlan{Before: before, After: kadm.Offsets{"t": {0: {Topic: "t"}}}}, true)
 	if got.columns[4] != "before metadata" || got.rows[0][4] != "old" {
 		t.Error(got)
 	}

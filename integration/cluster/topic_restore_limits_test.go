@@ -69,7 +69,7 @@ func TestTopicRestoreKeepsNoTransactionOrToolWaiting(t *testing.T) {
 		r.check(cl.BeginTransaction()) // its first record waits for all markers of the previous one
 		r.check(cl.ProduceSync(ctx, &kgo.Record{Topic: "other"}).FirstErr())
 
-		_, reset := groupadmin.PlanReset(ctx, cl, "g", []string{"t"}, admin.Position{Text: "start"})
+		_, reset := groupadmin.PlanReset(ctx, cl, "g", []string{"t"}, groupadmin.LogStart, groupadmin.LogStart)
 		_, queue := groupadmin.PlanQueue(ctx, cl, groupadmin.QueueSpec{Name: "t"})
 		forecast := loss.Forecast(ctx, cl, config.Topic, "t", loss.Edits{"retention.ms": new("7")})
 		for _, answer := range []any{reset, queue, forecast} {

@@ -159,7 +159,7 @@ func positionBefore(plan groupadmin.ResetPlan, t *topic) position {
 func (h *history) checkPositions(t *topic, start int64) {
 	for group, want := range t.positions.at(time.Now()) {
 		_ = h.call(3*time.Second, func(ctx context.Context, cl *kgo.Client) error {
-			plan, err := groupadmin.PlanExactReset(ctx, cl, group, nil)
+			plan, err := groupadmin.PlanExactReset(ctx, cl, group, nil, groupadmin.LogStart)
 			if err != nil {
 				return err
 			}
@@ -180,7 +180,7 @@ func (h *history) resetPosition(t *topic) {
 	var plan groupadmin.ResetPlan
 	line := fmt.Sprintf("ottla group reset-offsets %s --topic %s --to %s", group, t.name, to.Text)
 	err := h.command(line, commandTimeout, func(ctx context.Context, cl *kgo.Client) (err error) {
-		plan, err = groupadmin.PlanReset(ctx, cl, group, []string{t.name}, to)
+		plan, err = groupadmin.PlanReset(ctx, cl, group, []string{t.name}, to, groupadmin.LogStart)
 		return err
 	})
 	reset := func(ctx context.Context, cl *kgo.Client) error {
@@ -193,7 +193,7 @@ func (h *history) resetPosition(t *topic) {
 	offsets, err := groupadmin.ParseOffsets(plan.Undo())
 	h.must(err)
 	undone := h.move(t, group, positionBefore(plan, t), func(ctx context.Context, cl *kgo.Client) (err error) {
-		if plan, err = groupadmin.PlanExactReset(ctx, cl, group, offsets); err != nil {
+		if plan, err = groupadmin.PlanExactReset(ctx, cl, group, offsets, groupadmin.LogStart); err != nil {
 			return err
 		}
 		return reset(ctx, cl)

@@ -76,7 +76,7 @@ func (r *request) previewReset(group string) (*resetPreview, error) {
 		partitions = append(partitions, int32(index))
 	}
 	position := admin.Position{Text: to, Name: "offset"}
-	plan, err := groupadmin.PlanReset(r.ctx, r.client, group, topics, position, partitions...)
+	plan, err := groupadmin.PlanReset(r.ctx, r.client, group, topics, position, groupadmin.LogStart, partitions...)
 	if errors.Is(err, groupadmin.ErrNoOffsets) {
 		return nil, badInput("The group has no offsets yet. Name the topics to reset.")
 	}
@@ -100,7 +100,7 @@ func (r *request) previewReset(group string) (*resetPreview, error) {
 	var encoded []string
 	for _, o := range plan.After.Sorted() {
 		row := resetRow{Offset: o, Before: -1}
-		if before, ok := plan.Before.Lookup(o.Topic, o.Partition); ok && before.At >= 0 {
+		if before := plan.Previous(o.Topic, o.Partition); before.At >= 0 {
 			row.Before, row.Again, row.Skips = before.At, max(before.At-o.At, 0), max(o.At-before.At, 0)
 		}
 		p.Rows, p.Again, p.Skips = append(p.Rows, row), p.Again+row.Again, p.Skips+row.Skips
@@ -229,7 +229,7 @@ func applyReset(r *request, g groupadmin.ListedGroup) error {
 	if err := r.checkPreviewedTopics(); err != nil {
 		return err
 	}
-	plan, err := groupadmin.PlanExactReset(r.ctx, r.client, g.Group, offsets)
+	plan, err := groupadmin.PlanExactReset(r.ctx, r.client, g.Group, offsets, groupadmin.LogStart)
 	if err != nil {
 		return refusal(err)
 	}

@@ -46,7 +46,7 @@ func (r *request) planSkip(group string) (groupadmin.SkipPlan, error) {
 		return groupadmin.SkipPlan{}, err
 	}
 	defer end()
-	plan, err := groupadmin.PlanSkip(r.ctx, r.client, group, tp, offset)
+	plan, err := groupadmin.PlanSkip(r.ctx, r.client, group, tp, offset, groupadmin.LogStart)
 	if err != nil {
 		return plan, refusal(err)
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/controller/record"
-	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/lease"
 	"ottla/protocol"
@@ -51,7 +50,7 @@ func TestLeasesOfTieredRecordsBindANewLeaderAndItsShareConsumers(t *testing.T) {
 		if strings.Contains(text, "no consumers") || !strings.Contains(text, "hold 2 records") {
 			c.Errorf("explain says %s", text)
 		}
-		plan, err := groupadmin.PlanReset(c.Context(), cl, "q", nil, admin.Position{Text: "start"})
+		plan, err := groupadmin.PlanReset(c.Context(), cl, "q", nil, groupadmin.LogStart, groupadmin.LogStart)
 		if err != nil || !plan.ServesLeases {
 			c.Errorf("a reset does not warn of the leases: %v", err)
 		}

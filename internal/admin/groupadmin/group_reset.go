@@ -45,7 +45,7 @@ func (p ResetPlan) Disruption() string {
 	var again, skipped int64
 	var uncounted string
 	p.After.Each(func(o kadm.Offset) {
-		if before := p.committed(o); before >= 0 && o.At >= 0 {
+		if before := p.Previous(o.Topic, o.Partition).At; before >= 0 && o.At >= 0 {
 			again, skipped = again+max(before-o.At, 0), skipped+max(o.At-before, 0)
 		} else {
 			uncounted = ", and an unknown number where it has no committed offset"
@@ -70,8 +70,10 @@ var ErrNoOffsets = errors.New("the group does not exist or has no committed offs
 
 // PlanReset resolves a position for every partition of the topics, or without topics for those in
 // which the group has offsets. If partitions are given, it takes only those of each topic. It changes nothing.
+// uncommitted is the position for the plan's Uncommitted.
 func PlanReset(
-	ctx context.Context, cl *kgo.Client, group string, topics []string, to admin.Position, partitions ...int32,
+	ctx context.Context, cl *kgo.Client, group string, topics []string, to, uncommitted admin.Position,
+	partitions ...int32,
 ) (ResetPlan, error) {
 	plan, err := beginPlan(ctx, cl, group)
 	if err != nil {
@@ -95,13 +97,15 @@ func PlanReset(
 			plan.After.Add(kadm.Offset{Topic: topic, Partition: partition, At: s.Next, LeaderEpoch: -1})
 		}
 	}
-	err = plan.PlaceUncommitted(ctx, cl, logStart)
+	err = plan.placeUncommitted(ctx, cl, uncommitted)
 	return plan, err
 }
 
 // PlanExactReset is PlanReset for given offsets. It takes those outside the log too, since a group can have had them.
 // A queue cannot have been past the end.
-func PlanExactReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.Offsets) (ResetPlan, error) {
+func PlanExactReset(
+	ctx context.Context, cl *kgo.Client, group string, offsets kadm.Offsets, uncommitted admin.Position,
+) (ResetPlan, error) {
 	plan, err := beginPlan(ctx, cl, group)
 	if err != nil {
 		return ResetPlan{}, err
@@ -113,7 +117,7 @@ func PlanExactReset(ctx context.Context, cl *kgo.Client, group string, offsets k
 	}
 	for _, topic := range topics {
 		partitions := slices.Sorted(maps.Keys(offsets[topic]))
-		logs, err := logStart.Resolve(ctx, kadm.NewClient(cl), topic, partitions)
+		logs, err := LogStart.Resolve(ctx, kadm.NewClient(cl), topic, partitions)
 		if err != nil {
 			return ResetPlan{}, err
 		}
@@ -128,7 +132,7 @@ func PlanExactReset(ctx context.Context, cl *kgo.Client, group string, offsets k
 			}
 		}
 	}
-	err = plan.PlaceUncommitted(ctx, cl, logStart)
+	err = plan.placeUncommitted(ctx, cl, uncommitted)
 	return plan, err
 }
 
@@ -248,7 +252,7 @@ func (p ResetPlan) request(group string) *kmsg.OffsetCommitRequest {
 		partition.Partition, partition.Offset = o.Partition, o.At
 		partition.LeaderEpoch, partition.Metadata = o.LeaderEpoch, &o.Metadata
 		if !isReset(o) { // a member may commit there meanwhile
-			offsetreset.SetInt64(&partition.UnknownTags, offsetreset.ExpectedTag, p.committed(o))
+			offsetreset.SetInt64(&partition.UnknownTags, offsetreset.ExpectedTag, p.Previous(o.Topic, o.Partition).At)
 		}
 		if _, found := index[o.Topic]; !found {
 			index[o.Topic] = len(req.Topics)
@@ -260,12 +264,12 @@ func (p ResetPlan) request(group string) *kmsg.OffsetCommitRequest {
 	return req
 }
 
-// committed returns the group's offset in the partition of o before the reset, or -1.
-func (p ResetPlan) committed(o kadm.Offset) int64 {
-	if before, found := p.Before.Lookup(o.Topic, o.Partition); found {
-		return before.At
+// Previous returns the group's offset in a partition before the reset. Its At is -1 if there is none.
+func (p ResetPlan) Previous(topic string, partition int32) kadm.Offset {
+	if before, found := p.Before.Lookup(topic, partition); found {
+		return before.Offset
 	}
-	return -1
+	return kadm.Offset{Topic: topic, Partition: partition, At: -1}
 }
 
 // needsRead names the right that a denied request lacks.

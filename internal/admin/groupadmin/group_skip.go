@@ -31,6 +31,7 @@ type SkipPlan struct {
 // PlanSkip reads a record and the group's position before it. It changes nothing.
 func PlanSkip(
 	ctx context.Context, cl *kgo.Client, group string, tp protocol.TopicPartition, offset int64,
+	uncommitted admin.Position,
 ) (SkipPlan, error) {
 	reset, err := beginPlan(ctx, cl, group)
 	if err != nil {
@@ -46,15 +47,12 @@ func PlanSkip(
 	if err := admin.CheckNotRestoring(ctx, cl, tp.Topic); err != nil {
 		return SkipPlan{}, err
 	}
-	logs, err := logStart.Resolve(ctx, kadm.NewClient(cl), tp.Topic, []int32{tp.Partition})
+	logs, err := LogStart.Resolve(ctx, kadm.NewClient(cl), tp.Topic, []int32{tp.Partition})
 	if err != nil {
 		return SkipPlan{}, err
 	}
-	p, log := SkipPlan{ResetPlan: reset, Committed: -1}, logs[tp.Partition]
-	before, found := reset.Before.Lookup(tp.Topic, tp.Partition)
-	if found {
-		p.Committed = before.At
-	}
+	before := reset.Previous(tp.Topic, tp.Partition)
+	p, log := SkipPlan{ResetPlan: reset, Committed: before.At}, logs[tp.Partition]
 	// librdkafka commits a record that it has handed out, so its application can still be retrying the previous one.
 	if p.Committed-1 > offset || (p.Committed-1 == offset && p.Members == 0) {
 		return SkipPlan{}, fmt.Errorf("group %s is already past offset %d of partition %s, at offset %d; "+
@@ -79,7 +77,7 @@ func PlanSkip(
 	p.After.Add(kadm.Offset{
 		Topic: tp.Topic, Partition: tp.Partition, At: offset + 1, LeaderEpoch: -1, Metadata: before.Metadata,
 	})
-	err = p.PlaceUncommitted(ctx, cl, logStart)
+	err = p.placeUncommitted(ctx, cl, uncommitted)
 	return p, err
 }
 

@@ -17,7 +17,8 @@ import (
 	"ottla/internal/admin"
 )
 
-var logStart = admin.Position{Text: "start"}
+// LogStart is the position that skips nothing.
+var LogStart = admin.Position{Text: "start"}
 
 // Uncommitted has a first offset for each partition that a running group reads, and in which it would have none after
 // the reset, or one below the log start.
@@ -39,10 +40,8 @@ func (u Uncommitted) Outcome() string {
 		u.Partitions(), admin.Quantity(int(u.records), "record"))
 }
 
-// PlaceUncommitted sets Uncommitted to a position. A new plan has it at the start, which skips nothing.
-func (p *ResetPlan) PlaceUncommitted(ctx context.Context, cl *kgo.Client, at admin.Position) error {
-	placed := p.Uncommitted.offsets
-	p.Uncommitted = Uncommitted{}
+// placeUncommitted sets Uncommitted to a position.
+func (p *ResetPlan) placeUncommitted(ctx context.Context, cl *kgo.Client, at admin.Position) error {
 	topics := slices.Compact(slices.Sorted(slices.Values(p.reads)))
 	if len(topics) == 0 {
 		return nil
@@ -58,8 +57,7 @@ func (p *ResetPlan) PlaceUncommitted(ctx context.Context, cl *kgo.Client, at adm
 	}
 	for _, t := range described.Sorted() { // one that does not exist has no partitions
 		partitions := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Partitions)), func(n int32) bool {
-			_, wasPlaced := placed.Lookup(t.Topic, n)
-			return !wasPlaced && p.hasOffset(t.Topic, n, starts[t.Topic][n].Offset)
+			return p.hasOffset(t.Topic, n, starts[t.Topic][n].Offset)
 		})
 		if err := p.Uncommitted.add(ctx, adm, t.Topic, partitions, at); err != nil {
 			return err
@@ -78,8 +76,7 @@ func (p *ResetPlan) hasOffset(topic string, partition int32, logStartOffset int6
 	if after, isReset := p.After.Lookup(topic, partition); isReset {
 		return after.At >= 0
 	}
-	before, found := p.Before.Lookup(topic, partition)
-	return found && before.At >= max(logStartOffset, 0)
+	return p.Previous(topic, partition).At >= max(logStartOffset, 0)
 }
 
 func (u *Uncommitted) add(
@@ -88,9 +85,9 @@ func (u *Uncommitted) add(
 	if len(partitions) == 0 {
 		return nil
 	}
-	logs, err := logStart.Resolve(ctx, adm, topic, partitions)
+	logs, err := LogStart.Resolve(ctx, adm, topic, partitions)
 	unread := logs
-	if err == nil && at != logStart {
+	if err == nil && at != LogStart {
 		unread, err = at.Resolve(ctx, adm, topic, partitions)
 	}
 	if err != nil {

@@ -22,7 +22,7 @@ func (p ResetPlan) Undo() (lists []string) {
 		if p.skippedFrom != nil {
 			entry = fmt.Sprintf("%d=%d", o.Partition, *p.skippedFrom)
 		}
-		if before, found := p.Before.Lookup(o.Topic, o.Partition); found && before.At >= 0 {
+		if before := p.Previous(o.Topic, o.Partition); before.At >= 0 {
 			entry = fmt.Sprintf("%d=%d", o.Partition, before.At)
 			if before.Metadata != "" { // Kafka Streams keeps its stream time there
 				entry += "/" + url.QueryEscape(before.Metadata)
