@@ -4,7 +4,11 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 const redelivering = `"redeliver.uncommitted":true`
@@ -84,6 +88,81 @@ func TestRESTRedeliveryStoresACommitBehindASeekButNotItsRepetition(t *testing.T)
 	})
 }
 
+const atTheEnd = `"format":"json","auto.offset.reset":"latest"`
+
+// instanceTimeout is long enough for a node to close an idle instance, which it does without a commit.
+const instanceTimeout = 5*time.Minute + 5*time.Second
+
+func TestRESTASuccessorBeginsWhereAnInstanceBeganAtTheEnd(t *testing.T) {
+	withREST(t, func(a, b restClient) {
+		a.post("t", 0, "0")
+		rows := []struct {
+			config, request, body string
+			want                  []int
+		}{
+			{atTheEnd, "POST /subscription", `{"topics":["t"]}`, []int{1, 2}},
+			{atTheEnd, "POST /assignments", firstOfT, []int{1, 2}},
+			{atTheEnd + "," + redelivering, "POST /subscription", `{"topics":["t"]}`, []int{1, 2}},
+			{atTheEnd + `,"auto.commit.enable":false`, "POST /subscription", `{"topics":["t"]}`, nil},
+		}
+		for i, row := range rows {
+			a.instance(fmt.Sprint("g", i), "lost", row.config).expect(row.request, row.body, "204")
+		}
+		a.post("t", 0, "1")
+		time.Sleep(instanceTimeout)
+		a.post("t", 0, "2")
+		for i, row := range rows {
+			successor := b.instance(fmt.Sprint("g", i), "successor", row.config)
+			successor.expect(row.request, row.body, "204")
+			successor.polls(row.want...)
+		}
+	})
+}
+
+func TestRESTASuccessorRepeatsAPollThatMovedToTheEnd(t *testing.T) {
+	for _, cause := range []string{"a new assignment", "a deleted offset"} {
+		t.Run(cause, func(t *testing.T) {
+			withREST(t, func(a, b restClient) {
+				a.post("t", 0, "0 1")
+				lost, other := a.instance("g", "lost", atTheEnd), b.instance("g", "other", `"auto.commit.enable":false`)
+				if cause == "a new assignment" {
+					other.expect("POST /subscription", `{"topics":["t"]}`, "204")
+				} else {
+					other.expect("POST /offsets", offsetInT(-1), "200 []")
+					a.answered(a.admin.DeleteRecords(a.Context(), kadm.OffsetsList{{Topic: "t", At: 1}}.Offsets()))
+				}
+				lost.expect("POST /subscription", `{"topics":["t"]}`, "204")
+				var client sync.WaitGroup
+				client.Go(func() { lost.polls(2) })
+				time.Sleep(time.Second)
+				other.expect("DELETE ", "", "204")
+				time.Sleep(5 * time.Second)
+				a.post("t", 0, "2")
+				client.Wait()
+				time.Sleep(instanceTimeout)
+
+				successor := b.instance("g", "successor", atTheEnd)
+				successor.expect("POST /subscription", `{"topics":["t"]}`, "204")
+				successor.polls(2)
+			})
+		})
+	}
+}
+
+func TestRESTReadsNothingFromTheEndUntilItsStartIsCommitted(t *testing.T) {
+	withREST(t, func(a, _ restClient) {
+		a.post("t", 0, "0")
+		member := a.instance("g", "member", `"auto.commit.enable":false`)
+		member.expect("POST /subscription", `{"topics":["t"]}`, "204")
+		in := a.instance("g", "i", atTheEnd+","+redelivering)
+		in.expect("POST /assignments", firstOfT, restError(40903, "*has members"))
+		in.expect(longPoll, "", restError(40903, "*has members"))
+		member.expect("DELETE ", "", "204")
+		in.expect("POST /assignments", firstOfT, "204")
+		in.expect("GET /offsets", firstOfT, "200 "+offsetInT(1))
+	})
+}
+
 func TestRESTLogNamesTheGroupsThatWouldSkipALostPoll(t *testing.T) {
 	c := startWithHTTP(t, map[string]string{"listeners": "PLAINTEXT://10.0.0.1:9092", "offsets.topic.num.partitions": "1"})
 	c.create("t", 1)
@@ -112,7 +191,8 @@ func TestRESTLogNamesTheGroupsThatWouldSkipALostPoll(t *testing.T) {
 		{manual, "seek poll", false},
 		{manual, "delete", false},
 		{manual + latest, "", true},
-		{auto + latest, "", true}, // nothing is committed before the first poll
+		{auto + latest, "", false},
+		{redelivering + latest, "", false},
 		{redelivering, "poll commit1 poll delete", false},
 	} {
 		group := fmt.Sprint("g", i)
@@ -136,7 +216,7 @@ func TestRESTLogNamesAGroupAtTheEndOnlyIfItHasNoOffset(t *testing.T) {
 	c := startWithHTTP(t, map[string]string{"listeners": "PLAINTEXT://10.0.0.1:9092", "offsets.topic.num.partitions": "1"})
 	c.create("t", 1)
 	c.post("t", 0, "0")
-	const latest = `"auto.offset.reset":"latest"`
+	const latest = `"auto.offset.reset":"latest","auto.commit.enable":false`
 	resumed := c.instance("resumed", "i", latest)
 	resumed.expect("POST /offsets", offsetInT(0), "200 []")
 	resumed.expect("POST /assignments", firstOfT, "204")

@@ -97,7 +97,10 @@ func (c *Consumer) read(ctx context.Context, visit Visit) error {
 	}
 	err := c.reader.Read(ctx, linger, visit)
 	if lost, ok := errors.AsType[*OutOfRangeError](err); ok && c.config.Reset != NoReset {
-		return c.reset(ctx, lost.Partition)
+		if err := c.reset(ctx, lost.Partition); err != nil {
+			return err
+		}
+		return c.commitStart(ctx, lost.Partition)
 	}
 	return err
 }
@@ -116,9 +119,10 @@ func (c *Consumer) findPositions(ctx context.Context) error {
 	uncommitted, err := c.resume(ctx, lacking)
 	failure = graver(failure, err)
 	if len(uncommitted) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, placingTime)
+		resetCtx, cancel := context.WithTimeout(ctx, placingTime)
 		defer cancel()
-		failure = graver(failure, c.reset(ctx, uncommitted...))
+		failure = graver(failure, c.reset(resetCtx, uncommitted...))
+		failure = graver(failure, c.commitStart(ctx, uncommitted...))
 	}
 	c.reportUncommittedStart()
 	if failure != nil && !kerr.IsRetriable(failure) {
@@ -126,6 +130,31 @@ func (c *Consumer) findPositions(ctx context.Context) error {
 	}
 	c.placing.note(failure)
 	return nil
+}
+
+// commitStart commits the positions that reset has found at the end, because the next owner of such a partition would
+// begin at a later end. If that fails, the partitions lose their positions, so no Poll reads them without a commit.
+// It leaves out a client that may never commit, which can rely on beginning at the end each time.
+func (c *Consumer) commitStart(ctx context.Context, partitions ...Partition) error {
+	commits := c.config.AutoCommit || c.config.Redeliver
+	if c.config.Reset != End || !commits {
+		return nil
+	}
+	offsets := map[Partition]Committed{}
+	for _, p := range partitions {
+		if offset := c.reader.position(p); offset >= 0 {
+			offsets[p] = Committed{Offset: offset}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, placingTime)
+	defer cancel()
+	err := c.store(ctx, offsets)
+	if err != nil {
+		for p := range offsets {
+			c.reader.Remove(p)
+		}
+	}
+	return err
 }
 
 // reportUncommittedStart calls OnSkipRisk while the next owner of a partition would begin at its end.
