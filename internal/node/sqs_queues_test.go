@@ -307,11 +307,29 @@ func TestSQSMessagesExpireOnlyIfAClientHasAskedForThat(t *testing.T) {
 	withDirectory(t, 1, func(d directoryTest) {
 		d.create("default", "", "ok ")
 		d.create("chosen", `"MessageRetentionPeriod":"345600"`, "ok ")
-		for queue, want := range map[string]string{"default": "", "chosen": "345600000"} {
+		d.create("default", `"MessageRetentionPeriod":"345600"`, "ok ")
+		d.create("default", `"MessageRetentionPeriod":"600"`, "different value for attribute MessageRetentionPeriod")
+		d.expect("SetQueueAttributes", `"QueueUrl":"default","Attributes":{"MessageRetentionPeriod":"1209600"}`, "ok ")
+		d.create("longest", `"MessageRetentionPeriod":"1209600"`, "ok ")
+		for queue, want := range map[string]string{"default": "", "chosen": "345600000", "longest": "1209600000"} {
 			set, _, err := groupadmin.GroupConfigs(d.Context(), d.kafka, queue)
 			d.check(err)
 			if got := set["ottla.share.ttl.ms"]; got != want {
 				d.Errorf("queue %s has the TTL %q, want %q", queue, got, want)
+			}
+		}
+	})
+}
+
+func TestSQSAPeriodThatIsWrittenBackKeepsTheDeadLetters(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.createWithCLI(groupadmin.QueueSpec{Name: "q", Configs: map[string]string{"ottla.share.ttl.ms": "60000"}})
+		for _, c := range []struct{ period, action string }{{"60", ""}, {"61", "drop"}} {
+			d.expect("SetQueueAttributes", `"QueueUrl":"q","Attributes":{"MessageRetentionPeriod":"`+c.period+`"}`, "ok ")
+			set, _, err := groupadmin.GroupConfigs(d.Context(), d.kafka, "q")
+			d.check(err)
+			if got := set["ottla.share.ttl.action"]; got != c.action {
+				d.Errorf("after a period of %s, the TTL's action is %q, want %q", c.period, got, c.action)
 			}
 		}
 	})

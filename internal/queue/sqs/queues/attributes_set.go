@@ -29,8 +29,18 @@ func (d *Directory) setQueueAttributes(ctx context.Context, c *api.Call, r *setA
 	}
 	return api.Empty{}, d.alter(ctx, c, r.QueueURL, func(e *edit) error {
 		e.set(modifiedConfig, time.Now().UnixMilli())
-		return e.setAttributes(ctx, r.Attributes)
+		// A client that writes back what it has read has not asked for expiry, or for dropping instead of dead letters.
+		return e.setAttributes(ctx, withoutPeriod(r.Attributes, e.q.retention()))
 	})
+}
+
+// withoutPeriod returns the attributes without a MessageRetentionPeriod that has this value.
+func withoutPeriod(attributes map[string]string, period time.Duration) map[string]string {
+	attributes = maps.Clone(attributes)
+	if attributes["MessageRetentionPeriod"] == seconds(period) {
+		delete(attributes, "MessageRetentionPeriod")
+	}
+	return attributes
 }
 
 func (e *edit) setAttributes(ctx context.Context, attributes map[string]string) error {

@@ -61,12 +61,16 @@ func (d *Directory) matchExisting(ctx context.Context, c *api.Call, r *createReq
 	if err != nil {
 		return err
 	}
+	attributes := r.Attributes
+	if q.group.Int(ttlConfig) <= 0 { // in SQS, a queue that was created without a period has the default one
+		attributes = withoutPeriod(attributes, defaultRetention)
+	}
 	e := d.newEdit(c, q)
-	if err := e.setAttributes(ctx, r.Attributes); err != nil {
+	if err := e.setAttributes(ctx, attributes); err != nil {
 		return err
 	}
 	has, wanted := q.attributes(c), e.result().attributes(c)
-	for _, name := range slices.Sorted(maps.Keys(r.Attributes)) {
+	for _, name := range slices.Sorted(maps.Keys(attributes)) {
 		if has[name] != wanted[name] {
 			return api.QueueNameExists.Errorf(
 				"A queue already exists with the same name and a different value for attribute %s", name)
