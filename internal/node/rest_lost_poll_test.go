@@ -102,7 +102,7 @@ func TestRESTASuccessorBeginsWhereAnInstanceBeganAtTheEnd(t *testing.T) {
 		}{
 			{atTheEnd, "POST /subscription", `{"topics":["t"]}`, []int{1, 2}},
 			{atTheEnd, "POST /assignments", firstOfT, []int{1, 2}},
-			{atTheEnd + "," + redelivering, "POST /subscription", `{"topics":["t"]}`, []int{1, 2}},
+			{atTheEnd + "," + redelivering, "POST /subscription", `{"topics":["t"]}`, nil},
 			{atTheEnd + `,"auto.commit.enable":false`, "POST /subscription", `{"topics":["t"]}`, nil},
 		}
 		for i, row := range rows {
@@ -154,9 +154,9 @@ func TestRESTReadsNothingFromTheEndUntilItsStartIsCommitted(t *testing.T) {
 		a.post("t", 0, "0")
 		member := a.instance("g", "member", `"auto.commit.enable":false`)
 		member.expect("POST /subscription", `{"topics":["t"]}`, "204")
-		in := a.instance("g", "i", atTheEnd+","+redelivering)
+		in := a.instance("g", "i", atTheEnd)
 		in.expect("POST /assignments", firstOfT, restError(40903, "*has members"))
-		in.expect(longPoll, "", restError(40903, "*has members"))
+		in.expect("GET /assignments", "", `200 {"partitions":[]}`)
 		member.expect("DELETE ", "", "204")
 		in.expect("POST /assignments", firstOfT, "204")
 		in.expect("GET /offsets", firstOfT, "200 "+offsetInT(1))
@@ -192,7 +192,7 @@ func TestRESTLogNamesTheGroupsThatWouldSkipALostPoll(t *testing.T) {
 		{manual, "delete", false},
 		{manual + latest, "", true},
 		{auto + latest, "", false},
-		{redelivering + latest, "", false},
+		{redelivering + latest, "", true},
 		{redelivering, "poll commit1 poll delete", false},
 	} {
 		group := fmt.Sprint("g", i)

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,8 +109,14 @@ func (c *Consumer) Assign(ctx context.Context, partitions []protocol.TopicPartit
 	if !c.subscription.IsZero() {
 		return errExclusive
 	}
+	before := c.chosen
 	c.chosen = partitions
-	return c.start(ctx)
+	err := c.start(ctx)
+	if errors.Is(err, ErrIllegalState) { // the group's members prevent the commit of the start
+		c.chosen = before
+		return cmp.Or(c.reconcile(ctx), err)
+	}
+	return err
 }
 
 // start finds the positions at once, so that a client which starts at the end gets all that it produces from now on.

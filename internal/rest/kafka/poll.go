@@ -134,10 +134,9 @@ func (c *Consumer) findPositions(ctx context.Context) error {
 
 // commitStart commits the positions that reset has found at the end, because the next owner of such a partition would
 // begin at a later end. If that fails, the partitions lose their positions, so no Poll reads them without a commit.
-// It leaves out a client that may never commit, which can rely on beginning at the end each time.
+// Without auto-commit, the group's offsets are the client's alone.
 func (c *Consumer) commitStart(ctx context.Context, partitions ...Partition) error {
-	commits := c.config.AutoCommit || c.config.Redeliver
-	if c.config.Reset != End || !commits {
+	if c.config.Reset != End || !c.config.AutoCommit {
 		return nil
 	}
 	offsets := map[Partition]Committed{}
