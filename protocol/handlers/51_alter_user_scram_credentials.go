@@ -18,7 +18,6 @@ import (
 )
 
 func alterUserSCRAMCredentials(r *request, req *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
-	req.UnknownTags = owned(req.UnknownTags)
 	users := changedUsers(req)
 	fail := func(err error) kmsg.Response {
 		resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()

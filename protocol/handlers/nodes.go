@@ -149,9 +149,6 @@ func fromNodes[T any, P interface {
 		if !r.isFrom(id(req)) {
 			return fail(kerr.ClusterAuthorizationFailed)
 		}
-		if beat, ok := any(req).(*kmsg.BrokerHeartbeatRequest); ok {
-			beat.UnknownTags = owned(beat.UnknownTags)
-		}
 		return await(r, defaultTimeout, func(done func(kmsg.Response, error)) {
 			r.Nodes.Forwarder.Forward(r.caller(), req, func(resp kmsg.Response, _ protocol.Offset, err error) { done(resp, err) })
 		}, func(resp kmsg.Response, err error) kmsg.Response {
@@ -164,12 +161,6 @@ func fromNodes[T any, P interface {
 	})
 	r.refuse = refuseClient
 	return r
-}
-
-// owned is a copy of tags that outlives the frame that they were read from.
-func owned(tags kmsg.Tags) (own kmsg.Tags) {
-	tags.Each(func(tag uint32, b []byte) { own.Set(tag, slices.Clone(b)) })
-	return own
 }
 
 // isFrom tells whether the call came from the node of this id.

@@ -13,12 +13,17 @@ const MaxString = math.MaxInt16
 
 // Check walks the body of a request by its key's schema. Every length and count must fit into the rest of the body,
 // every section of tags must keep within maxTags and maxTagBytes, and only nullable fields may be null. allocates is an
-// upper bound of the bytes that kmsg will allocate to decode the body. Check ignores trailing bytes, as Apache Kafka
+// upper bound of the bytes that Decode will allocate for the body. Check ignores trailing bytes, as Apache Kafka
 // does: librdkafka sends three when it asks for the Metadata of all topics.
 // Check allocates nothing; its work is linear in the body and its depth is that of the schema.
 func Check(key, version int16, body []byte) (allocates int, err error) {
+	w, err := walkRequest(key, version, body)
+	return int(w.allocates), err
+}
+
+func walkRequest(key, version int16, body []byte) (walk, error) {
 	if version < 0 || version > MaxVersion(key) {
-		return 0, fmt.Errorf("API key %d version %d: %w", key, version, ErrUnsupported)
+		return walk{}, fmt.Errorf("API key %d version %d: %w", key, version, ErrUnsupported)
 	}
 	r := requests[key]
 	w := walk{cursor: cursor{b: body}, version: int8(version), flexible: version >= r.flexible, tagBytes: maxTagBytes}
@@ -27,9 +32,12 @@ func Check(key, version int16, body []byte) (allocates int, err error) {
 	}
 	w.structure(r.root)
 	if w.bad {
-		return 0, fmt.Errorf("API key %d version %d, body of %d bytes: %w", key, version, len(body), errMalformed)
+		return walk{}, fmt.Errorf("API key %d version %d, body of %d bytes: %w", key, version, len(body), errMalformed)
 	}
-	return int(w.allocates), nil
+	if w.hasUnknownTags {
+		w.charge(1, int64(len(body))) // Decode copies it
+	}
+	return w, nil
 }
 
 // walk is one Check on its way.
@@ -39,6 +47,8 @@ type walk struct {
 	flexible  bool
 	tagBytes  int64 // allowed in one section of tagged fields
 	allocates int64
+
+	hasUnknownTags bool
 }
 
 func (w *walk) structure(index uint16) {
@@ -130,6 +140,7 @@ func (w *walk) taggedFields(all []field) {
 		w.close(&inner)
 	}
 	if unknown > 0 {
+		w.hasUnknownTags = true
 		w.charge(tagMap, 1)
 	}
 	if unknown > 8 {
