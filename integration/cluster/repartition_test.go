@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
 	"ottla/internal/admin/groupadmin"
@@ -21,6 +22,7 @@ import (
 	"ottla/internal/meta/partitioner"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
+	"ottla/log/batch"
 )
 
 // repartitionRig repartitions the topic "t".
@@ -426,20 +428,35 @@ func TestAProducerThatKnowsTheFormerNumberOfPartitionsCannotMisplaceAKey(t *test
 	})
 }
 
+// produceWithoutAcks sends the keys on one connection, as a producer does that believes in a number of partitions.
+func (r repartitionRig) produceWithoutAcks(partitions int, keys []string) {
+	conn, err := r.network.Dial(r.t.Context(), "tcp", r.address(0))
+	r.check(err)
+	defer conn.Close()
+	for _, key := range keys {
+		b := batch.NewBuilder()
+		b.Add(time.Now().UnixMilli(), []byte(key), []byte(key))
+		req := &kmsg.ProduceRequest{Version: 8, Topics: []kmsg.ProduceRequestTopic{{
+			Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{
+				{Partition: partitioner.Java.Partition([]byte(key), partitions), Records: b.Build(nil)},
+			},
+		}}}
+		_, err := conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0))
+		r.check(err)
+	}
+	time.Sleep(time.Second) // of virtual time, which passes once the broker has handled the requests
+}
+
 func TestARepartitionedTopicKeepsEveryRecordOfAProducerWithoutAcks(t *testing.T) {
-	withRepartition(t, 1, func(t *testing.T, r repartitionRig) {
-		r.createTopic("t", 3)
-		r.expectFinish(r.copyTo(5), topicrestore.Finish{}, "")
-		cl := r.all.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequiredAcks(kgo.NoAck()),
-			kgo.DisableIdempotentWrite())
-		defer cl.Close()
-		keys := strings.Split("abcdefghijkl", "")
-		for _, key := range keys {
-			record := &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte(key)}
-			record.Partition = partitioner.Java.Partition(record.Key, 3)
-			r.check(cl.ProduceSync(t.Context(), record).FirstErr())
-		}
-		time.Sleep(time.Second) // of virtual time, which passes once the broker has handled the requests
-		same(t, "the values", slices.Sorted(slices.Values(valuesOfRecords(r.committedRecords()))), keys)
-	})
+	for name, partitions := range map[string]int{"more": 7, "fewer": 2} {
+		t.Run(name, func(t *testing.T) {
+			withRepartition(t, 1, func(t *testing.T, r repartitionRig) {
+				r.createTopic("t", 5)
+				r.expectFinish(r.copyTo(partitions), topicrestore.Finish{}, "")
+				keys := strings.Split("abcdefghijkl", "")
+				r.produceWithoutAcks(5, keys)
+				same(t, "the values", slices.Sorted(slices.Values(valuesOfRecords(r.committedRecords()))), keys)
+			})
+		})
+	}
 }

@@ -23,6 +23,15 @@ func activeKeyCheck(img *image.Image, t *image.Topic) *topicrestore.KeyCheck {
 	return k
 }
 
+// Substitute returns the partition that takes a batch with acks=0. That is another one if a repartition has just
+// removed the named one: the producer would not learn of a refusal, which also ends its connection.
+func (t *Topic) Substitute(partition int32) int32 {
+	if t.keys == nil || int(partition) < t.keys.Partitions {
+		return partition
+	}
+	return partition % int32(t.keys.Partitions)
+}
+
 // keyChecker checks a record's key before its schema.
 type keyChecker struct {
 	*topicrestore.KeyCheck

@@ -152,8 +152,8 @@ func (d *dealer) add(from int32, r *batch.Record) error {
 // errMisplaced refuses a key that may also be in another partition, because no order is known between the two.
 func (d *dealer) errMisplaced(from int32, r *batch.Record) error {
 	return cancellationf("The partitioner %s would not have put the key at offset %d into partition %d. "+
-		"Name the one that the producers use. If they use several or their own, or the topic has gained partitions "+
-		"since that record, no copy can keep each key's order.", d.kind, r.Offset, from)
+		"Name the one that the producers use. If they use several or their own, or placed that record by another "+
+		"number of partitions, no copy can keep each key's order.", d.kind, r.Offset, from)
 }
 
 // close ends the open batch of a partition.
