@@ -210,6 +210,9 @@ func (r *replicas) AlterISR(proposals []replica.Proposal, done func([]error, err
 	r.n.s.cover.Proposals += len(proposals)
 	r.n.s.after(r.outlived(proposals[0]), func() {
 		r.n.s.forward(r.n, req, func(resp kmsg.Response, err error) {
+			if r.ended() { // the node has restarted while the proposal was delayed
+				return
+			}
 			r.do(func() {
 				if err == nil {
 					err = kerr.ErrorForCode(resp.(*kmsg.AlterPartitionResponse).ErrorCode)
