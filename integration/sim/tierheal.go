@@ -84,6 +84,11 @@ func (a *archive) beginAudit() error {
 		return fmt.Errorf("%s is not committed: %+v", l, o)
 	case o.LogEnd < l.kept():
 		return fmt.Errorf("AcknowledgedRecordsAreKept: those of %s go up to offset %d: %+v", l, l.kept(), o)
+	case l.topic.isTiered && l.hasLost() && o.LastStable < e.End:
+		// The store has the marker, but this replica has diverged below the log start offset, where a follower
+		// does not truncate. The transaction hangs until the leader or the operator aborts it.
+		n.replicas.do(func() { l.abortHanging(part) })
+		return fmt.Errorf("UploadsCatchUp: a transaction hangs in %s: %+v; %s", l, o, a)
 	case l.topic.isTiered && (e.End != o.LastStable || e.Start != o.LogStart || local.TierState() != state):
 		return fmt.Errorf("UploadsCatchUp: %s is at %+v; %s; %+v", l, o, a, n.replicas.storage.tier.Status())
 	case l.topic.isTiered && !a.knownTo(n):
