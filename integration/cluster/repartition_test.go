@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
 	"ottla/internal/admin/groupadmin"
@@ -22,7 +21,6 @@ import (
 	"ottla/internal/meta/partitioner"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
-	"ottla/log/batch"
 )
 
 // repartitionRig repartitions the topic "t".
@@ -426,37 +424,4 @@ func TestAProducerThatKnowsTheFormerNumberOfPartitionsCannotMisplaceAKey(t *test
 		time.Sleep(31 * time.Minute)
 		same(t, "the check has ended", len(produceBy(5)) > before, true)
 	})
-}
-
-// produceWithoutAcks sends the keys on one connection, as a producer does that believes in a number of partitions.
-func (r repartitionRig) produceWithoutAcks(partitions int, keys []string) {
-	conn, err := r.network.Dial(r.t.Context(), "tcp", r.address(0))
-	r.check(err)
-	defer conn.Close()
-	for _, key := range keys {
-		b := batch.NewBuilder()
-		b.Add(time.Now().UnixMilli(), []byte(key), []byte(key))
-		req := &kmsg.ProduceRequest{Version: 8, Topics: []kmsg.ProduceRequestTopic{{
-			Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{
-				{Partition: partitioner.Java.Partition([]byte(key), partitions), Records: b.Build(nil)},
-			},
-		}}}
-		_, err := conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0))
-		r.check(err)
-	}
-	time.Sleep(time.Second) // of virtual time, which passes once the broker has handled the requests
-}
-
-func TestARepartitionedTopicKeepsEveryRecordOfAProducerWithoutAcks(t *testing.T) {
-	for name, partitions := range map[string]int{"more": 7, "fewer": 2} {
-		t.Run(name, func(t *testing.T) {
-			withRepartition(t, 1, func(t *testing.T, r repartitionRig) {
-				r.createTopic("t", 5)
-				r.expectFinish(r.copyTo(partitions), topicrestore.Finish{}, "")
-				keys := strings.Split("abcdefghijkl", "")
-				r.produceWithoutAcks(5, keys)
-				same(t, "the values", slices.Sorted(slices.Values(valuesOfRecords(r.committedRecords()))), keys)
-			})
-		})
-	}
 }

@@ -74,7 +74,7 @@ func (r *Router) Admit(img *image.Image, topic *image.Topic, repair bool) (Topic
 	}
 	t := Topic{Topic: topic, img: img, overrides: img.Config(config.Topic, topic.Name)}
 	t.checked = r.NewCheck != nil && config.ChecksSchemas(t.overrides)
-	t.keys = activeKeyCheck(img, topic)
+	t.keys = ActiveKeyCheck(img, topic)
 	switch {
 	case r.Diskless == nil || !img.HasPointers(topic.Name):
 	case config.Diskless(t.overrides):

@@ -3,6 +3,7 @@ package ingest
 // This file keeps a producer that has outlasted a repartition from writing a key to a second partition.
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -13,9 +14,9 @@ import (
 	"ottla/protocol"
 )
 
-// activeKeyCheck returns nil if the topic has no check, or if that has ended. Added partitions end it too, because
+// ActiveKeyCheck returns nil if the topic has no check, or if that has ended. Added partitions end it too, because
 // they move the keys anyway.
-func activeKeyCheck(img *image.Image, t *image.Topic) *topicrestore.KeyCheck {
+func ActiveKeyCheck(img *image.Image, t *image.Topic) *topicrestore.KeyCheck {
 	k := img.KeyCheck(t.ID)
 	if k == nil || k.Partitions != len(t.Partitions) || time.Now().UnixMilli() >= k.UntilMs {
 		return nil
@@ -23,16 +24,22 @@ func activeKeyCheck(img *image.Image, t *image.Topic) *topicrestore.KeyCheck {
 	return k
 }
 
-// Substitute returns the partition that takes a batch with acks=0. That is another one if a repartition has just
-// removed the named one: the producer would not learn of a refusal, which also ends its connection.
-func (t *Topic) Substitute(partition int32) int32 {
-	if t.keys == nil || int(partition) < t.keys.Partitions {
-		return partition
-	}
-	return partition % int32(t.keys.Partitions)
+const misplacedKeyRule = "the topic was just repartitioned, and the key belongs in another partition"
+
+// IsMisplacedKey reports whether the check of keys has refused a batch.
+func IsMisplacedKey(err error) bool {
+	refused, ok := errors.AsType[*protocol.RuleError](err)
+	return ok && refused.Rule == misplacedKeyRule
 }
 
-// keyChecker checks a record's key before its schema.
+// withKeyCheck puts the topic's check of keys, if it has one, before that of schemas, which may be nil.
+func (b *Batch) withKeyCheck(schemas batch.Checker) batch.Checker {
+	if b.Topic.keys == nil {
+		return schemas
+	}
+	return &keyChecker{b.Topic.keys, b.Partition, schemas}
+}
+
 type keyChecker struct {
 	*topicrestore.KeyCheck
 	partition int32
@@ -42,9 +49,9 @@ type keyChecker struct {
 // Check implements batch.Checker.
 func (c *keyChecker) Check(key, value []byte, headers batch.Headers) error {
 	if c.isPlacedByFormerNumber(key) {
-		const rule = "the topic was just repartitioned, and the key belongs in another partition"
-		return &protocol.RuleError{Rule: rule, Err: fmt.Errorf("%s; restart the producer, so that it learns of the %d "+
-			"partitions, and check that it places keys as the partitioner %s does", rule, c.Partitions, c.Partitioner)}
+		advice := fmt.Errorf("%s; restart the producer, so that it learns of the %d partitions, and check that it "+
+			"places keys as the partitioner %s does", misplacedKeyRule, c.Partitions, c.Partitioner)
+		return &protocol.RuleError{Rule: misplacedKeyRule, Err: advice}
 	}
 	if c.next == nil {
 		return nil

@@ -111,16 +111,12 @@ func (r *Request) writeHere(b *Batch) (pending *Pending, err error) {
 
 // append allocates nothing for a topic without checks.
 func (r *Request) append(b *Batch) error {
-	checksKeys := b.Topic.keys != nil && r.Acks != AcksNone // with acks=0, a refused batch is lost unnoticed
-	if !b.Topic.checked && !checksKeys {
+	if !b.Topic.checked && b.Topic.keys == nil {
 		return b.Replica.Append(b.Records, r.Acks, b.Options, &b.Info)
 	}
 	return r.withChecker(&b.Topic, func(c batch.Checker) error {
 		o := b.Options
-		o.Checker = c
-		if checksKeys {
-			o.Checker = &keyChecker{b.Topic.keys, b.Partition, c}
-		}
+		o.Checker = b.withKeyCheck(c)
 		return b.Replica.Append(b.Records, r.Acks, o, &b.Info)
 	})
 }

@@ -3,9 +3,7 @@ package node
 import (
 	"context"
 	"errors"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/share/deadletter"
@@ -13,7 +11,6 @@ import (
 	"ottla/internal/feature"
 	"ottla/internal/ingest"
 	"ottla/protocol"
-	"ottla/protocol/client"
 	"ottla/protocol/config"
 )
 
@@ -63,11 +60,11 @@ func (c deadLetterCluster) CreateTopic(ctx context.Context, t kmsg.CreateTopicsR
 // deadLetterLogs implements deadletter.Logs.
 type deadLetterLogs struct {
 	*feature.Host
-	pool *client.Pool
+	feature.Producer
 }
 
 func (n *Node) newDeadLetterLogs() deadLetterLogs {
-	return deadLetterLogs{n.host, n.host.OpenPool("dead-letters")}
+	return deadLetterLogs{n.host, n.host.OpenProducer("dead-letters", ingest.AcksAll)}
 }
 
 // ReadBatch reads above the high watermark too, which on a new leader can be behind what consumers
@@ -86,46 +83,4 @@ func (l deadLetterLogs) ReadBatch(source protocol.TopicIDPartition, at protocol.
 		return nil, err
 	}
 	return leadership.Read(at, nil)
-}
-
-const (
-	// deadLetterProduceVersion is the newest version of Produce that names topics.
-	deadLetterProduceVersion = 12
-	deadLetterProduceTimeout = 25 * time.Second
-)
-
-func (l deadLetterLogs) Produce(ctx context.Context, to protocol.TopicPartition, batch []byte) error {
-	t := l.Image().Live().Topic(to.Topic)
-	if t == nil || int(to.Partition) >= len(t.Partitions) {
-		return kerr.UnknownTopicOrPartition
-	}
-	switch leader := t.Partitions[to.Partition].Leader; leader {
-	case protocol.NoBroker:
-		return kerr.LeaderNotAvailable
-	case l.ID:
-		return l.Ingest.Write(ctx, protocol.TopicIDPartition{ID: t.ID, Partition: to.Partition}, batch)
-	default:
-		return async.AwaitError(ctx, func(done func(error)) { l.send(leader, to, batch, done) })
-	}
-}
-
-func (l deadLetterLogs) send(leader protocol.BrokerID, to protocol.TopicPartition, batch []byte, done func(error)) {
-	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks = deadLetterProduceVersion, ingest.AcksAll
-	req.TimeoutMillis = int32(deadLetterProduceTimeout.Milliseconds())
-	req.Topics = []kmsg.ProduceRequestTopic{{
-		Topic: to.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: to.Partition, Records: batch}},
-	}}
-	l.pool.Send(leader, req, deadLetterProduceTimeout+time.Second, func(resp kmsg.Response, err error) {
-		if err != nil {
-			done(err)
-			return
-		}
-		topics := resp.(*kmsg.ProduceResponse).Topics
-		if len(topics) != 1 || len(topics[0].Partitions) != 1 {
-			done(errors.New("the Produce response does not name the partition"))
-			return
-		}
-		done(feature.ResponseError(topics[0].Partitions[0].ErrorCode, topics[0].Partitions[0].ErrorMessage))
-	})
 }

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/meta/finding"
 	"ottla/internal/meta/topicrestore"
 	"ottla/protocol"
+	"ottla/protocol/handlers"
 	"ottla/protocol/peer"
 	"ottla/protocol/server"
 )
@@ -58,7 +59,12 @@ func Open(h *feature.Host, groups *group.Coordinator, shares *state.Client) feat
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.calls = h.OpenRelay("swap", relay.Options{Key: peer.KeySwap, Handle: s.serve})
-	return feature.Feature{Follow: s.follow, Findings: s.findings, Stop: feature.Closing(s.stop)}
+	// With acks=all, a leader's refusal would not say whether it has stored the batch.
+	redirects := redirector{h, h.OpenProducer("redirects", 1)}
+	return feature.Feature{
+		Follow: s.follow, Findings: s.findings, Stop: feature.Closing(s.stop),
+		Serve: func(o *handlers.Options) { o.Redirector = redirects },
+	}
 }
 
 func (s *service) stop() {

@@ -192,9 +192,6 @@ func (p *produceCall) appendTopics(refusal error) {
 		}
 		b = w.Topic(b, name, id, p.scanner.Partitions())
 		for index, records, ok := p.scanner.NextPartition(); ok; index, records, ok = p.scanner.NextPartition() {
-			if p.scanner.Acks == acksNone {
-				index = p.batch.Topic.Substitute(index)
-			}
 			p.batch.Reset(index, records)
 			if err != nil {
 				p.logRefusal(p.h.topicName(name, id), len(records), err)

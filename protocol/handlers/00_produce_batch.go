@@ -110,6 +110,9 @@ func (p *produceCall) countWritten() {
 
 // refuse answers p.batch with an error, and lists the records that caused it.
 func (p *produceCall) refuse(w wire.ProduceWriter, b []byte, err error) []byte {
+	if err = p.redirect(err); err == nil {
+		return b // with acks=0, no response is sent
+	}
 	p.request.Refused(&p.batch, err)
 	p.awaitRetry(err)
 	p.written.Refused++

@@ -124,6 +124,8 @@ type Features struct {
 	Mirrors Mirrors
 	// ProduceMirrored takes a batch for a mirrored topic, or says why not; nil: the log refuses the batch.
 	ProduceMirrored func(produce.Request) error
+	// Redirector takes the refused batches with acks=0 of a topic that has just been replaced; nil: they are lost.
+	Redirector Redirector
 	// Diskless takes the batches of diskless topics; nil: they are appended like others.
 	Diskless intake.Writer
 	// AskLeader calls another broker's Handlers.AnswerZoneReplica; nil: a zone's replica forwards nothing.

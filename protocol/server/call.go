@@ -78,7 +78,10 @@ func (c *Call) decide(o outcome) {
 func (c *Call) Done() { c.decide(replyNow) }
 
 // NoReply says that no response is sent (acks=0). The call still keeps its place in the order.
-func (c *Call) NoReply() { c.decide(replyNever) }
+func (c *Call) NoReply() {
+	c.Conn.traffic.unanswered.Store(true)
+	c.decide(replyNever)
+}
 
 // Close stops reading, closes the connection once the earlier responses are sent, and logs err.
 func (c *Call) Close(err error) {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/base/usage"
@@ -14,6 +15,8 @@ type traffic struct {
 	meter      usage.Meter
 	ofNode     bool  // belongs to the reader: the connection has sent a request that only nodes send
 	loginError int16 // belongs to the writer: the last error code before the connection had an account
+
+	unanswered atomic.Bool // the connection has sent a request that gets no response
 }
 
 // Account returns where the client's use of the broker is counted. It is nil for a node's connection, and
@@ -25,10 +28,12 @@ func (c *Conn) HasProduced() bool { return c.traffic.meter.Produced.Load() }
 
 // DisconnectIdleProducers ends the chosen connections that have produced, and have been idle for a second. Their
 // clients then refresh their metadata. A busy one stays, because it could lose a response and send a batch twice.
+// So does one with acks=0, whose client may send its next batch before it notices the end.
 func (s *Server) DisconnectIdleProducers(chosen func(*Conn) bool) {
 	now := time.Now()
 	for _, c := range s.Clients() {
-		if c.HasProduced() && now.Sub(c.responses.lastActive(now)) >= time.Second && chosen(c) {
+		isIdle := now.Sub(c.responses.lastActive(now)) >= time.Second
+		if c.HasProduced() && !c.traffic.unanswered.Load() && isIdle && chosen(c) {
 			c.advance(connStopping, nil)
 		}
 	}
