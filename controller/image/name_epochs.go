@@ -15,8 +15,9 @@ import (
 	"ottla/protocol"
 )
 
-// nameEpochSlots is both the number of internal resources, and that of the configs in each.
-const nameEpochSlots = 128
+// nameEpochSlots is both the number of internal resources, and that of the configs in each. The slots are few,
+// because each metadata image in the journal and the backup has all that are in use.
+const nameEpochSlots = 20
 
 func nameEpochSlot(topic string) (_ resource, name string) {
 	hash := int(crc32.ChecksumIEEE([]byte(topic)) % (nameEpochSlots * nameEpochSlots))
