@@ -11,19 +11,19 @@ import (
 // but Kafka reads no such string, and kmsg writes none.
 const MaxString = math.MaxInt16
 
-// Check walks the body of a request by its key's schema. Every length and count must fit into the rest of the body,
-// every section of tags must keep within maxTags and maxTagBytes, and only nullable fields may be null. allocates is an
-// upper bound of the bytes that Decode will allocate for the body. Check ignores trailing bytes, as Apache Kafka
-// does: librdkafka sends three when it asks for the Metadata of all topics.
-// Check allocates nothing; its work is linear in the body and its depth is that of the schema.
-func Check(key, version int16, body []byte) (allocates int, err error) {
-	w, err := walkRequest(key, version, body)
-	return int(w.allocates), err
+// Cost is what Decode needs for a body.
+type Cost struct {
+	Allocates int  // at most, in bytes
+	Copies    bool // the body, because it has unknown tags
 }
 
-func walkRequest(key, version int16, body []byte) (walk, error) {
+// Check walks the body of a request by its key's schema. Every length and count must fit into the rest of the body,
+// every section of tags must keep within maxTags and maxTagBytes, and only nullable fields may be null. Check ignores
+// trailing bytes, as Apache Kafka does: librdkafka sends three when it asks for the Metadata of all topics.
+// Check allocates nothing; its work is linear in the body and its depth is that of the schema.
+func Check(key, version int16, body []byte) (Cost, error) {
 	if version < 0 || version > MaxVersion(key) {
-		return walk{}, fmt.Errorf("API key %d version %d: %w", key, version, ErrUnsupported)
+		return Cost{}, fmt.Errorf("API key %d version %d: %w", key, version, ErrUnsupported)
 	}
 	r := requests[key]
 	w := walk{cursor: cursor{b: body}, version: int8(version), flexible: version >= r.flexible, tagBytes: maxTagBytes}
@@ -32,12 +32,12 @@ func walkRequest(key, version int16, body []byte) (walk, error) {
 	}
 	w.structure(r.root)
 	if w.bad {
-		return walk{}, fmt.Errorf("API key %d version %d, body of %d bytes: %w", key, version, len(body), errMalformed)
+		return Cost{}, fmt.Errorf("API key %d version %d, body of %d bytes: %w", key, version, len(body), errMalformed)
 	}
 	if w.hasUnknownTags {
-		w.charge(1, int64(len(body))) // Decode copies it
+		w.charge(1, int64(len(body)))
 	}
-	return w, nil
+	return Cost{int(w.allocates), w.hasUnknownTags}, nil
 }
 
 // walk is one Check on its way.

@@ -77,7 +77,8 @@ func checkedDecode(t *testing.T, key, version int16, body []byte) {
 	t.Helper()
 	const slack = 16 << 10 // what the runtime itself allocates meanwhile, and an error's text
 	req := kmsg.RequestForKey(key)
-	foretold, _ := Check(key, version, body)
+	cost, _ := Check(key, version, body)
+	foretold := cost.Allocates
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	err := Decode(req, version, body)

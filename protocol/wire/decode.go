@@ -13,21 +13,20 @@ import (
 // It returns errMalformed if the body does not follow the schema, errTooLarge if kmsg would allocate more than max(4 *
 // len(body), 4 MiB) for it, and ErrUnsupported if this version has no schema.
 func Decode(req kmsg.Request, version int16, body []byte) (err error) {
-	w, err := walkRequest(req.Key(), version, body)
+	cost, err := Check(req.Key(), version, body)
 	if err != nil {
 		return err
 	}
-	allocates := int(w.allocates)
-	if limit := max(min(decodeFactor*len(body), len(body)+decodeExcess), decodeFloor); allocates > limit {
+	if limit := max(min(decodeFactor*len(body), len(body)+decodeExcess), decodeFloor); cost.Allocates > limit {
 		return fmt.Errorf("API key %d version %d would allocate %d bytes for a body of %d bytes: %w",
-			req.Key(), version, allocates, len(body), errTooLarge)
+			req.Key(), version, cost.Allocates, len(body), errTooLarge)
 	}
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("API key %d version %d, decoder panicked with %v: %w", req.Key(), version, r, errMalformed)
 		}
 	}()
-	if w.hasUnknownTags {
+	if cost.Copies {
 		body = bytes.Clone(body)
 	}
 	req.SetVersion(version)
