@@ -157,8 +157,8 @@ func (d *Discovery) logWaiting() {
 		d.o.Logger.Warn("no cluster found yet: "+d.obstacle.Error(), "addresses", d.seeds)
 		return
 	default:
-		d.o.Logger.Info("no cluster found yet: check that the --join addresses are running and reachable; "+
-			closedSeedAdvice,
+		d.o.Logger.Info("no cluster found yet: check that the --join addresses are running and reachable, "+
+			"and have the port between nodes if clients use another; "+closedSeedAdvice,
 			"addresses", d.seeds, "bootstrap_expect", d.o.BootstrapExpect)
 		return
 	}
