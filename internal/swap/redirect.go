@@ -25,6 +25,8 @@ import (
 const (
 	// redirectTime is how long a batch holds up its connection. A repartition has finished or is cancelled by then.
 	redirectTime = swapTime + 15*time.Second
+	// leaderTime is how long it waits for a leader while the topic serves clients.
+	leaderTime = 2 * time.Second
 	// redirectBytes bounds the decompressed records of a batch. The clients' defaults keep them below 1 MiB.
 	redirectBytes = 8 << 20
 )
@@ -66,32 +68,34 @@ func isMisdirected(err error) bool {
 func (r redirector) Redirect(ctx context.Context, to protocol.TopicPartition, whole []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, redirectTime)
 	defer cancel()
-	unsent := []addressed{{to.Partition, whole}}
+	unsent, giveUpAt := []addressed{{to.Partition, whole}}, time.Now().Add(leaderTime)
 	for {
-		var err error
-		if unsent, err = r.attempt(ctx, to.Topic, unsent); err != nil || len(unsent) == 0 {
-			return err
+		img := r.Image()
+		if t := img.Topic(to.Topic); t != nil && img.Unfinished(t.ID) {
+			giveUpAt = time.Now().Add(leaderTime)
+		} else if t != nil {
+			var err error
+			if unsent, err = r.attempt(ctx, img, t, unsent); err != nil || len(unsent) == 0 {
+				return err
+			}
 		}
-		if !retry.Sleep(ctx, pollTime) {
-			return protocol.Errorf(kerr.RequestTimedOut, "the topic has taken no records for %v", redirectTime)
+		if time.Now().After(giveUpAt) || !retry.Sleep(ctx, pollTime) {
+			return protocol.Errorf(kerr.LeaderNotAvailable, "no leader has taken the batch in time")
 		}
 	}
 }
 
 // attempt returns the batches that are to be tried again.
-func (r redirector) attempt(ctx context.Context, name string, unsent []addressed) (again []addressed, _ error) {
-	img := r.Image()
-	t := img.Topic(name)
-	if t == nil || img.Unfinished(t.ID) {
-		return unsent, nil
-	}
+func (r redirector) attempt(
+	ctx context.Context, img *image.Image, t *image.Topic, unsent []addressed,
+) (again []addressed, _ error) {
 	placed, err := placeRecords(img, t, unsent)
 	if err != nil {
 		return nil, err
 	}
 	errs := make([]error, len(placed))
 	async.Each(placed, func(i int, b addressed) {
-		errs[i] = r.producer.Produce(ctx, protocol.TopicPartition{Topic: name, Partition: b.partition}, b.batch)
+		errs[i] = r.producer.Produce(ctx, protocol.TopicPartition{Topic: t.Name, Partition: b.partition}, b.batch)
 	})
 	for i, err := range errs {
 		if isMisdirected(err) {

@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -39,7 +41,11 @@ func (p *produceCall) redirect(refusal error) error {
 		result = redirector.Redirect(ctx, to, records)
 	}()
 	if err := p.Hold(done); err != nil {
-		return err
+		return protocol.Errorf(kerr.BrokerNotAvailable, "the batch was waiting for a topic's swap: %v", err)
+	}
+	if result == nil {
+		p.batch.Info.StoredBytes, p.batch.Info.Duplicate = 0, false // the leaders count what they store
+		p.countWritten()
 	}
 	return result
 }
