@@ -4,7 +4,8 @@ package image
 // them by name, and librdkafka ignores all metadata with a lower one.
 //
 // A topic that gives up a name leaves its highest epoch behind. Names share a fixed number of slots, so that deleted
-// topics take bounded space. Sharing only makes a topic skip some epochs.
+// topics take bounded space. Sharing makes a topic skip some epochs, and check its producers' sequences as one that
+// was created again does (replica/retries.go).
 
 import (
 	"cmp"

@@ -25,8 +25,8 @@ import (
 const (
 	// redirectTime is how long a batch holds up its connection. A repartition has finished or is cancelled by then.
 	redirectTime = swapTime + 15*time.Second
-	// leaderTime is how long it waits for a leader while the topic serves clients.
-	leaderTime = 2 * time.Second
+	// leaderAttempts is how often it looks for a leader while no swap holds the topic, with pollTime between two.
+	leaderAttempts = 20
 	// redirectBytes bounds the decompressed records of a batch. The clients' defaults keep them below 1 MiB.
 	redirectBytes = 8 << 20
 )
@@ -68,18 +68,22 @@ func isMisdirected(err error) bool {
 func (r redirector) Redirect(ctx context.Context, to protocol.TopicPartition, whole []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, redirectTime)
 	defer cancel()
-	unsent, giveUpAt := []addressed{{to.Partition, whole}}, time.Now().Add(leaderTime)
+	unsent, failures := []addressed{{to.Partition, whole}}, 0
 	for {
 		img := r.Image()
-		if t := img.Topic(to.Topic); t != nil && img.Unfinished(t.ID) {
-			giveUpAt = time.Now().Add(leaderTime)
-		} else if t != nil {
+		switch t := img.Topic(to.Topic); {
+		case t == nil:
+			failures++
+		case img.Unfinished(t.ID) || time.Now().UnixMilli() < img.HeldUntilMs(t):
+			failures = 0
+		default:
 			var err error
 			if unsent, err = r.attempt(ctx, img, t, unsent); err != nil || len(unsent) == 0 {
 				return err
 			}
+			failures++
 		}
-		if time.Now().After(giveUpAt) || !retry.Sleep(ctx, pollTime) {
+		if failures == leaderAttempts || !retry.Sleep(ctx, pollTime) {
 			return protocol.Errorf(kerr.LeaderNotAvailable, "no leader has taken the batch in time")
 		}
 	}
