@@ -127,7 +127,7 @@ func (e *editor) renameTopic(k *record.TopicRename) {
 	t.Name, t.Trashed = k.Name, trashedOf(k.Trashed)
 	var first protocol.LeaderEpoch
 	if t.Trashed == nil {
-		first = firstLeaderEpoch(e.configs.shard, t.Name)
+		first = findEpochSlot(e.configs.shard, t.Name).epoch()
 	}
 	for n := range t.Partitions {
 		t.Partitions[n].LeaderEpoch = max(t.Partitions[n].LeaderEpoch+1, first)
